@@ -15,11 +15,11 @@ from typing import TYPE_CHECKING, Any
 from bench.shared.daemon import PrivateDaemon
 from bench.shared.measure import Figure
 from bench.shared.transcripts import write_transcript
-from sot_tui.base.git.folder_ids import make_id
-from sot_tui.base.git.known_repositories import remember_repository
-from sot_tui.base.git.task_records import Outcome, TaskRecord, edit_task_records
 from sot_tui.fleet.planned.task_list import fingerprint
-from sot_tui.work.git import PLACEHOLDER_IDENTITY
+from sot_tui.git.git import PLACEHOLDER_IDENTITY
+from sot_tui.git.outcomes.folder_ids import make_id
+from sot_tui.git.outcomes.known_repositories import remember_repository
+from sot_tui.git.outcomes.task_records import Outcome, TaskRecord, edit_task_records
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

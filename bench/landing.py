@@ -16,8 +16,8 @@ from typing import TYPE_CHECKING
 from bench.night import open_night
 from bench.shared.fleets import COMMAND, IDLE, SimulatedAgents
 from bench.shared.measure import Figure
-from sot_tui.work.working_copy import question
-from sot_tui.work.working_copy.values import ProjectRecipe
+from sot_tui.git.working_copy import question
+from sot_tui.git.working_copy.values import ProjectRecipe
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -29,10 +29,10 @@ _SLOW_CHECK = "sleep 2"
 _CHECK_TURN = """\
 import sys
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.work.checks.run import TurnCheck
-from sot_tui.work.checks.values import CheckDetails
-from sot_tui.work.merges.context import MergeContext
-from sot_tui.work.working_copy import question, values
+from sot_tui.git.checks.run import TurnCheck
+from sot_tui.git.checks.values import CheckDetails
+from sot_tui.git.merges.context import MergeContext
+from sot_tui.git.working_copy import question, values
 question.save_answer(sys.argv[1], values.ProjectRecipe(check=sys.argv[2]))
 context = MergeContext(get_current_comm_home(), list, print, len)
 sys.exit(TurnCheck(context, sys.argv[1], CheckDetails(), 600).run(reuse_pass=True).check.summary or 0)

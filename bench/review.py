@@ -23,10 +23,10 @@ from bench.shared.fleets import IDLE, SimulatedAgents, add_working_agents
 from bench.shared.measure import Figure
 from sot_tui.base import json_values
 from sot_tui.base.clock import format_timestamp
-from sot_tui.base.git.check import CheckState, WorkCheck
 from sot_tui.comm import registry
 from sot_tui.engine.checks.store import CheckRecord, StoredChecks
 from sot_tui.fleet.checks.check_file import open_check_file
+from sot_tui.git.checks.check import CheckState, WorkCheck
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

@@ -13,10 +13,10 @@ from contextlib import suppress
 
 from sot_tui.base import options, start_lock, user_input
 from sot_tui.base.errors import SotError, UsageError
+from sot_tui.cli.shared.console import print_stderr, write_stdout
+from sot_tui.client import endpoints, topology
 from sot_tui.comm import names
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.verbs.shared.console import print_stderr, write_stdout
-from sot_tui.wire import endpoints, topology
 
 USAGE = """\
 The background service (daemon) of sot-tui: it runs your agents and delivers their messages.
@@ -184,7 +184,7 @@ def _dispatch_command(args: list[str], values: dict[str, str]) -> int:
 
 
 def _run_comm_subcommand(args: list[str]) -> int:
-    from sot_tui import cli  # noqa: PLC0415  (no other command needs them)
+    from sot_tui.cli import dispatch  # noqa: PLC0415  (no other command needs them)
     from sot_tui.setup.scripts import SCRIPTS  # noqa: PLC0415
 
     verbs = {script.removeprefix("comm-").removesuffix(".sh"): verb for script, verb in SCRIPTS.items()}
@@ -195,7 +195,7 @@ def _run_comm_subcommand(args: list[str]) -> int:
     if not args or args[0] not in verbs:
         message = f"comm has no command {args[0]!r}" if args else "comm needs a command"
         raise UsageError(f"{message}; use one of {', '.join(verbs)}")
-    return cli.main([verbs[args[0]], *args[1:]])
+    return dispatch.main([verbs[args[0]], *args[1:]])
 
 
 def _run_daemon(extra: list[str], values: dict[str, str]) -> int:
@@ -234,7 +234,7 @@ def _run_stdio_bridge(extra: list[str], values: dict[str, str]) -> int:
         from sot_tui.engine.daemon import restart  # noqa: PLC0415  (slow to import)
 
         restart.start_daemon_if_absent(get_current_comm_home(), os.environ)
-    from sot_tui.wire import bridge  # noqa: PLC0415  (no other command needs it)
+    from sot_tui.client import bridge  # noqa: PLC0415  (no other command needs it)
 
     error = bridge.bridge_to_daemon_socket(get_current_comm_home(), path)
     if error:
@@ -293,6 +293,6 @@ def _print_routes_for_machine(extra: list[str], values: dict[str, str]) -> int:
 
 def _format_version() -> str:
     from sot_tui.base.about import get_package_version  # noqa: PLC0415  (only needed for --version)
-    from sot_tui.wire.client import PROTOCOL  # noqa: PLC0415  (as above)
+    from sot_tui.client.client import PROTOCOL  # noqa: PLC0415  (as above)
 
     return f"sotd {get_package_version()} (sot-tui), protocol {PROTOCOL}"

@@ -31,9 +31,9 @@ import demo_night
 from demo_agent import HOST
 
 from sot_tui.base.errors import RefusedError, SotError
-from sot_tui.caller import ancestry
 from sot_tui.comm import mounts
 from sot_tui.comm.home import CommHome, ensure_comm_home
+from sot_tui.identity import ancestry
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sot_tui.work import git
+from sot_tui.git import git
 
 if TYPE_CHECKING:
     from pathlib import Path

@@ -7,12 +7,12 @@ import io
 import sys
 from contextlib import redirect_stderr
 
-from sot_tui import cli
+from sot_tui.cli import dispatch
 
 
 def main() -> int:
     with redirect_stderr(io.StringIO()) as last_words:  # Textual draws on the original stream
-        code = cli.main([])
+        code = dispatch.main([])
     if code:
         sys.stderr.write(last_words.getvalue())
     return code

@@ -18,13 +18,13 @@ from demo_agent import STEP_SECS
 
 from sot_tui.base import json_values
 from sot_tui.base.errors import RefusedError, SotError
+from sot_tui.client import endpoints
+from sot_tui.client.local_engine import LocalEngineClient
 from sot_tui.engine.client import CreateRow, PlanTasks
 from sot_tui.fleet.planned.task_list import ListedTask
+from sot_tui.git import git, new_worktree
+from sot_tui.git.working_copy import approval
 from sot_tui.screens.list import layout
-from sot_tui.wire import endpoints
-from sot_tui.wire.local_engine import LocalEngineClient
-from sot_tui.work import git, new_worktree
-from sot_tui.work.working_copy import approval
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable

@@ -55,14 +55,14 @@ HANGING_FACTOR = 6.0
 PROCESS_TIMEOUT_SECS = 240.0
 """The time limit for tests that run in a new process."""
 PROCESS_TESTS = {
-    "sot_tui/wire/bridge.py": ("tests/protocol/e2e/test_wire_process.py", "tests/system/e2e/test_sotd.py"),
+    "sot_tui/client/bridge.py": ("tests/protocol/e2e/test_wire_process.py", "tests/system/e2e/test_sotd.py"),
     **{
         str(path.relative_to(ROOT)): ("tests/system/e2e/test_json.py", "tests/protocol/e2e/test_verbs_process.py")
         for path in ROOT.glob("sot_tui/setup/doctor/*.py")
     },
     "sot_tui/fleet/reading/scan.py": ("tests/protocol/e2e/test_verbs_process.py", "tests/system/e2e/test_json.py"),
     "sot_tui/base/disk.py": ("tests/protocol/unit/comm/test_mount_watch.py", "tests/protocol/e2e/test_flushes.py"),
-    "sot_tui/wire/endpoints.py": ("tests/protocol/unit/wire/test_endpoints.py",),
+    "sot_tui/client/endpoints.py": ("tests/protocol/unit/wire/test_endpoints.py",),
     # Coverage attributes code that runs at import to no test.
     "sot_tui/comm/registry_lock.py": (
         "tests/protocol/unit/comm/test_registry_lock.py::test_child_forked_inside_a_turn_has_its_own_turn",

@@ -21,7 +21,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 IS_SUPPORTED_PYTHON = sys.version_info >= (3, 15)
 if IS_SUPPORTED_PYTHON:
     from sot_tui.base import about
-    from sot_tui.manual import completion, man
+    from sot_tui.cli.manual import completion, man
 
 _INSTALLATION = """
 It needs Python 3.15 or newer on Linux or macOS. Install it and open the dashboard:

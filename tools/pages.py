@@ -16,11 +16,12 @@ import sys
 from importlib import import_module
 from pathlib import Path
 
-from sot_tui import cli, sotd
+from sot_tui import sotd
 from sot_tui.agents import abilities, custom_agents
 from sot_tui.base.config import KEYS, SettingSpec, SettingType
 from sot_tui.base.disk import Disk
 from sot_tui.base.json_values import list_json_fields
+from sot_tui.cli import dispatch
 from sot_tui.engine.client import COMMANDS
 from sot_tui.engine.command_types.command import AccessLevel
 from sot_tui.keys.settings import get_section_name_for_key_context
@@ -205,8 +206,8 @@ def _format_action_keys(action: actions.UserAction) -> str:
 
 def render_commands_page() -> str:
     """Return the text of commands.md: an alphabetical index, then each command's help."""
-    index = ", ".join(f"[`{verb}`](#sot-tui-{verb})" for verb in sorted(cli.VERBS))
-    usages = {f"sot-tui {verb}": import_module(cli.subcommand_module_name(verb)).USAGE for verb in cli.VERBS}
+    index = ", ".join(f"[`{verb}`](#sot-tui-{verb})" for verb in sorted(dispatch.VERBS))
+    usages = {f"sot-tui {verb}": import_module(dispatch.subcommand_module_name(verb)).USAGE for verb in dispatch.VERBS}
     sections = (f"\n## {name}\n\n```text\n{usage}```\n" for name, usage in {**usages, "sotd": sotd.USAGE}.items())
     return f"{_COMMANDS_HEAD}{index}, [`sotd`](#sotd)\n{''.join(sections)}{_COMMANDS_FOOT}"
 

@@ -16,8 +16,8 @@ from bench.shared.fleets import COMMAND, SimulatedAgents
 from bench.shared.pane import DEADLINE_SECS
 from sot_tui.base import processes
 from sot_tui.base.disk import Disk
-from sot_tui.wire import client
-from sot_tui.wire.machines import stored
+from sot_tui.client import client
+from sot_tui.client.machines import stored
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

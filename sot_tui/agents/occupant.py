@@ -5,7 +5,7 @@ The `fleet` package, which tracks running agents, creates these records. The `wo
 
 from __future__ import annotations
 
-from sot_tui.base.git.turn_mark import TurnMark  # noqa: TC001  (decoding uses it)
+from sot_tui.agents.sessions.turn_mark import TurnMark  # noqa: TC001  (decoding uses it)
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:

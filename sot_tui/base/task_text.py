@@ -24,7 +24,7 @@ BRANCH_UPKEEP_PROMPT = re.compile(
     r"|Earlier commits of your branch \S+ were merged into "
     r"|Please commit your work on \S+, so that "
 )
-"""Matches the start of the prompts in `work/merges/prompts.py` that ask for no new work."""
+"""Matches the start of the prompts in `git/merges/prompts.py` that ask for no new work."""
 BRIEFING_START = "\n\n---\nFrom sot-tui, which runs this task:\n"
 """This comes before the briefing, for an agent that gets that with its first prompt."""
 

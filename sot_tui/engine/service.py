@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Self
 
 from sot_tui.base import about, config, paths, start_lock
 from sot_tui.base.errors import SotError
-from sot_tui.caller import ancestry
+from sot_tui.client.links import LinkStatus
 from sot_tui.comm import names, registry_lock
 from sot_tui.engine import event_log, refreshing
 from sot_tui.engine.answers import away, commands as answer_commands, identical, services as answer_services
@@ -60,7 +60,7 @@ from sot_tui.engine.turns import on_change, turn_numbers
 from sot_tui.fleet import snoozes
 from sot_tui.fleet.values.engine import EngineRole
 from sot_tui.fleet.values.fleet import Fleet
-from sot_tui.wire.links import LinkStatus
+from sot_tui.identity import ancestry
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Mapping

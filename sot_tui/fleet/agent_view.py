@@ -30,8 +30,6 @@ from sot_tui.fleet.values.terminals import RowSnapshot
 
 if TYPE_CHECKING:
     from sot_tui.agents.sessions.handle_links import HandleSessionLink
-    from sot_tui.base.git.check import WorkCheck
-    from sot_tui.base.git.decisions import Decision
     from sot_tui.fleet.evidence import DerivedAgentState
     from sot_tui.fleet.lifecycle.records import StartedTask
     from sot_tui.fleet.planned.proposals import Proposal
@@ -41,7 +39,9 @@ if TYPE_CHECKING:
     from sot_tui.fleet.values.prompts import PromptQueue
     from sot_tui.fleet.values.registry import RegistryEntry
     from sot_tui.fleet.values.requests import PendingAgentRequest
-    from sot_tui.pulls.values import PullRequestStatus
+    from sot_tui.git.checks.check import WorkCheck
+    from sot_tui.git.decisions.decisions import Decision
+    from sot_tui.git.pulls.values import PullRequestStatus
 
 
 OWN_TIMER_SECS = 240.0

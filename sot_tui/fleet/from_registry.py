@@ -9,12 +9,12 @@ from types import MappingProxyType
 
 from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.client import endpoints
 from sot_tui.comm import facts, names, registry
 from sot_tui.fleet import snoozes
 from sot_tui.fleet.values.fleet import Fleet
 from sot_tui.fleet.values.registry import RegistryEntry, RegistryReadResult, RegistryReadStatus
 from sot_tui.fleet.values.states import State
-from sot_tui.wire import endpoints
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

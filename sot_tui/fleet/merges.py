@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from enum import Enum
 
-from sot_tui.base.git.check import WorkCheck  # noqa: TC001  (the decoder reads annotations)
-from sot_tui.base.git.turn_mark import TurnMark  # noqa: TC001  (decoding uses it)
+from sot_tui.agents.sessions.turn_mark import TurnMark  # noqa: TC001  (decoding uses it)
 from sot_tui.base.json_values import json_keys, none_as_zero
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.git.checks.check import WorkCheck  # noqa: TC001  (the decoder reads annotations)
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping

@@ -5,9 +5,9 @@ from __future__ import annotations
 import os
 
 from sot_tui.base import paths
-from sot_tui.base.git.known_repositories import find_former_location
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.program import shell_quote
+from sot_tui.git.outcomes.known_repositories import find_former_location
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

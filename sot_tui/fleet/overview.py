@@ -12,8 +12,6 @@ from collections import Counter
 from enum import IntEnum
 from operator import attrgetter
 
-from sot_tui.base.git.check import CheckState, WorkCheck
-from sot_tui.base.git.decisions import Decision
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet import labels
 from sot_tui.fleet.checks.current import get_current_check, has_ended_with_question
@@ -28,6 +26,8 @@ from sot_tui.fleet.status.unmerged import find_unmerged_work
 from sot_tui.fleet.terminals import ACTIVE_PHASES, classify_terminal_program, get_terminal_program_name
 from sot_tui.fleet.values.registry import RegistryReadStatus
 from sot_tui.fleet.values.states import State
+from sot_tui.git.checks.check import CheckState, WorkCheck
+from sot_tui.git.decisions.decisions import Decision
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence

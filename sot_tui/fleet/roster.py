@@ -20,17 +20,17 @@ from sot_tui.fleet.terminals import ACTIVE_PHASES, describe_how_program_ended
 from sot_tui.fleet.turns.values import NO_TURN
 from sot_tui.fleet.values.prompts import NO_QUEUE
 from sot_tui.fleet.values.registry import RegistryEntry
-from sot_tui.pulls.values import NO_PULL_REQUEST
+from sot_tui.git.pulls.values import NO_PULL_REQUEST
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
 
     from sot_tui.agents.sessions.session import Session
-    from sot_tui.base.git.check import WorkCheck
     from sot_tui.fleet.values.fleet import Fleet
     from sot_tui.fleet.values.mail import PeerQuestion
     from sot_tui.fleet.values.requests import PendingAgentRequest
     from sot_tui.fleet.values.terminals import RowSnapshot
+    from sot_tui.git.checks.check import WorkCheck
 
 # The fleet's "busy" fields change often and its "quiet" ones seldom. While the quiet ones stay, shortcuts apply.
 _BUSY_FIELDS = ("rows", "sessions", "mail", "turns")

@@ -13,9 +13,9 @@ from contextlib import suppress
 from sot_tui.base.errors import SotError, UnreadableError
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.base.paths import split_worktree_path
-from sot_tui.work import checkout, git
-from sot_tui.work.branches import landed, refs as branch_refs
-from sot_tui.work.timed_process import GitReader
+from sot_tui.git import checkout, git
+from sot_tui.git.branches import landed, refs as branch_refs
+from sot_tui.git.timed_process import GitReader
 
 MERGED = "merged"
 NOT_MERGED = "not merged"

@@ -5,16 +5,16 @@ from __future__ import annotations
 from contextlib import suppress
 
 from sot_tui.base.errors import UnreadableError
-from sot_tui.base.git.known_repositories import find_records_of_folder
-from sot_tui.base.git.task_records import Outcome, get_records_path
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.git.outcomes import judging, lost_folders
+from sot_tui.git.outcomes.known_repositories import find_records_of_folder
+from sot_tui.git.outcomes.task_records import Outcome, get_records_path
 from sot_tui.history.merge_status import MERGED, NOT_COMMITTED, NOT_MERGED, UNKNOWN
-from sot_tui.work.outcomes import judging, lost_folders
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sot_tui.base.git.task_records import TaskRecord, TaskRecords
+    from sot_tui.git.outcomes.task_records import TaskRecord, TaskRecords
 
 _SETTLED = frozenset({Outcome.LANDED, Outcome.NO_CHANGE, Outcome.REJECTED, Outcome.REMOVED})
 _SLACK_SECS = 1.0

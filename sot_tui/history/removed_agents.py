@@ -13,7 +13,7 @@ from sot_tui.agents.prompts.attachments import AttachmentStore
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.work import side_folders
+from sot_tui.git import side_folders
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

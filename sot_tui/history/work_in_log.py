@@ -16,7 +16,7 @@ from sot_tui.comm.report_line import find_report
 from sot_tui.fleet.checks.turn_end import get_turn_end
 from sot_tui.fleet.queries.agent_log import find_transcript
 from sot_tui.fleet.roster import get_roster
-from sot_tui.work import git
+from sot_tui.git import git
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Iterator, Mapping

@@ -79,7 +79,7 @@ def _describe_commands(definition: AgentDefinition) -> list[str]:
 
 def _describe_project(folder: str) -> Iterator[str]:
     """Raises OSError or SotError."""
-    from sot_tui.work.checks.inputs import read_approved_check  # noqa: PLC0415  (most hooks need no git)
+    from sot_tui.git.checks.inputs import read_approved_check  # noqa: PLC0415  (most hooks need no git)
 
     if find_linked_worktree(folder):
         yield OLD_CODE

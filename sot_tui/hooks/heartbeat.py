@@ -7,7 +7,7 @@ last read is the modification time of the empty file `state/hb-<key>.tick`.
 from __future__ import annotations
 
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.caller import scratch
+from sot_tui.identity import scratch
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome

@@ -15,21 +15,21 @@ from sot_tui.agents.transcripts import senders
 from sot_tui.base.clock import format_timestamp, has_timestamp_format
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import MAX_LINE_CHARS
-from sot_tui.caller import entry_updates, scratch, turns
-from sot_tui.caller.entry_updates import StatusUpdate
 from sot_tui.comm import facts
 from sot_tui.comm.facts import MACHINE, USER, StatusSubcommand
 from sot_tui.comm.registry import RegistryWriteFailed
 from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.hooks import heartbeat, stop_feedback
+from sot_tui.identity import entry_updates, scratch, turns
+from sot_tui.identity.entry_updates import StatusUpdate
 
 if TYPE_CHECKING:
     from typing import Any
 
     from sot_tui.base.clock import Timestamp
-    from sot_tui.caller.identity import SessionIdentity
     from sot_tui.comm.home import CommHome
     from sot_tui.hooks.hook_input import HookInput
+    from sot_tui.identity.session_identity import SessionIdentity
 
 STATUS_REFRESH_SECS = 60.0
 """The age at which a running turn's status timestamp is refreshed (golden test `hook-heartbeat-fresh`)."""

@@ -12,7 +12,7 @@ from sot_tui.agents.channels import mail_signals
 from sot_tui.agents.sessions import handle_links
 from sot_tui.base import processes
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.caller import announced_mail
+from sot_tui.identity import announced_mail
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

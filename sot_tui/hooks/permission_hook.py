@@ -16,7 +16,7 @@ from sot_tui.agents.sessions import handle_links
 from sot_tui.agents.sessions.session import CachedFileReader
 from sot_tui.base import processes, start_lock
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.wire import hook_to_engine
+from sot_tui.client import hook_to_engine
 
 if TYPE_CHECKING:
     from _socket import socket

@@ -10,7 +10,7 @@ from __future__ import annotations
 import json
 
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.caller import scratch
+from sot_tui.identity import scratch
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

@@ -106,7 +106,7 @@ def _is_briefed_at_start(home: CommHome, task: PlannedTask, environ: Mapping[str
 
 
 def _describe_check(task: PlannedTask) -> str:
-    from sot_tui.work.checks.inputs import read_approved_check  # noqa: PLC0415  (other sessions' hooks need no git)
+    from sot_tui.git.checks.inputs import read_approved_check  # noqa: PLC0415  (other sessions' hooks need no git)
 
     try:
         check = read_approved_check(task.project) if task.has_worktree else None

@@ -17,21 +17,21 @@ from contextlib import suppress
 
 from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.caller import entry_updates, scratch, turns
-from sot_tui.caller.announced_mail import mail_notice_record_file_name
-from sot_tui.caller.entry_updates import StatusUpdate
 from sot_tui.comm import inbox, questions
 from sot_tui.comm.facts import StatusSubcommand
 from sot_tui.comm.registry import RegistryWriteFailed
 from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.hooks import stop_feedback, turn_report
+from sot_tui.identity import entry_updates, scratch, turns
+from sot_tui.identity.announced_mail import mail_notice_record_file_name
+from sot_tui.identity.entry_updates import StatusUpdate
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sot_tui.caller.identity import SessionIdentity
-    from sot_tui.caller.scratch import StagedScratchFile
     from sot_tui.comm.home import CommHome
+    from sot_tui.identity.scratch import StagedScratchFile
+    from sot_tui.identity.session_identity import SessionIdentity
 
 HOLD_LIMIT_VARIABLE = "CLAUDE_CODE_STOP_HOOK_BLOCK_CAP"
 """The environment variable that sets how many times in a row Claude Code lets a hook hold a turn."""
@@ -130,7 +130,7 @@ def decide_whether_turn_may_end(
             return hold._replace(notes=notes)
     notes += _record_turn_end(home, context, end, earlier_notices)
     for question in open_questions:
-        from sot_tui.caller import replying  # noqa: PLC0415  (most turns have no open question)
+        from sot_tui.client import replying  # noqa: PLC0415  (most turns have no open question)
 
         with suppress(SotError):  # retried when the next turn ends
             replying.send_reply_to_mail_question(home, os.environ, context.project.repo, question, _NO_ANSWER)

@@ -15,14 +15,14 @@ from textual.app import App
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.plurals import pluralize
-from sot_tui.caller import tmux_clipboard
 from sot_tui.engine.client import CommandOutcome
 from sot_tui.screens import clipboard
+from sot_tui.setup import tmux_clipboard
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
-    from sot_tui.caller.tmux_clipboard import EnclosingTmux
+    from sot_tui.setup.tmux_clipboard import EnclosingTmux
 
 _CLIENT_VARIABLES = ("SSH_CONNECTION", "DISPLAY", "WAYLAND_DISPLAY", "XAUTHORITY")
 """These say where the user sits. Inside tmux, ours date from when the pane was opened."""

@@ -5,19 +5,19 @@ from __future__ import annotations
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.plurals import pluralize
 from sot_tui.base.text import sanitize_line
+from sot_tui.git import git
+from sot_tui.git.diff import reveal_hidden_characters
+from sot_tui.git.merges.wording import describe_updated_folder
+from sot_tui.git.untrusted import patches, runnable_changes
+from sot_tui.git.worktrees import join_names_with_limit
 from sot_tui.servers.arrival_values import Arrival
-from sot_tui.work import git
-from sot_tui.work.diff import reveal_hidden_characters
-from sot_tui.work.merges.wording import describe_updated_folder
-from sot_tui.work.untrusted import patches, runnable_changes
-from sot_tui.work.worktrees import join_names_with_limit
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
 
-    from sot_tui.base.git.offers import Offer
-    from sot_tui.work.merges import target as targets
-    from sot_tui.work.reviews.values import FileDiff
+    from sot_tui.git.merges import target as targets
+    from sot_tui.git.merges.pending.offers import Offer
+    from sot_tui.git.reviews.values import FileDiff
 
 _LISTED_COMMITS = 50
 _LISTED_FILES = 12

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from sot_tui.base.light_typing import NamedTuple
-from sot_tui.work.reviews.values import FileDiff  # noqa: TC001  (decoding uses it)
-from sot_tui.work.untrusted.values import Remedy
+from sot_tui.git.reviews.values import FileDiff  # noqa: TC001  (decoding uses it)
+from sot_tui.git.untrusted.values import Remedy
 
 
 class Arrival(NamedTuple):

@@ -10,17 +10,17 @@ import re
 
 from sot_tui.agents.sessions.session import get_nested_value
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.git.offers import OFFERED_REFS
 from sot_tui.base.json_values import JsonDecodingError, decode_value, encode_value
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
+from sot_tui.client.machines import git_access, stored
+from sot_tui.client.machines.daemon_connection import RemoteDaemonConnection
+from sot_tui.client.machines.status import MachineUnreachable
+from sot_tui.git import git
+from sot_tui.git.merges import hooks
+from sot_tui.git.merges.pending.offers import OFFERED_REFS
 from sot_tui.servers import partial_clones, shallow_clones
 from sot_tui.servers.values import INCOMING_REFS, Survey, SurveyQuestion
-from sot_tui.wire.machines import git_access, stored
-from sot_tui.wire.machines.daemon_connection import RemoteDaemonConnection
-from sot_tui.wire.machines.status import MachineUnreachable
-from sot_tui.work import git
-from sot_tui.work.merges import hooks
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping

@@ -15,10 +15,10 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.plurals import pluralize
 from sot_tui.base.text import sanitize_line
-from sot_tui.work import git, worktrees
-from sot_tui.work.branches import refs
-from sot_tui.work.merges import plan as plans
-from sot_tui.work.timed_process import GitReader
+from sot_tui.git import git, worktrees
+from sot_tui.git.branches import refs
+from sot_tui.git.merges import plan as plans
+from sot_tui.git.timed_process import GitReader
 
 if TYPE_CHECKING:
     from sot_tui.servers.links import Link

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import shutil
 
-from sot_tui.work import git
+from sot_tui.git import git
 
 _SKIP_DOWNLOADS = {
     "filter.lfs.clean": "git-lfs clean -- %f",

@@ -15,14 +15,14 @@ from sot_tui.base.disk import Disk
 from sot_tui.base.json_file import JsonFile, stored_as
 from sot_tui.base.json_values import encode_value
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.client.machines import stored
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.servers.values import Secrets  # noqa: TC001  (decoding uses it)
-from sot_tui.wire.machines import stored
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from sot_tui.wire.machines.stored import RemoteMachine
+    from sot_tui.client.machines.stored import RemoteMachine
 
 
 class Link(NamedTuple):

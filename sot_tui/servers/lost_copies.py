@@ -12,9 +12,9 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.program import shell_quote
 from sot_tui.base.text import short_hash
-from sot_tui.caller import start_defaults
+from sot_tui.git import git
 from sot_tui.servers import links, outcomes
-from sot_tui.work import git
+from sot_tui.spawn import start_defaults
 
 if TYPE_CHECKING:
     from sot_tui.servers.connection import Server

@@ -3,16 +3,16 @@
 from __future__ import annotations
 
 from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.git import git
+from sot_tui.git.merges import fast_forward, hooks, inspection, plan as plans, records, target as targets
+from sot_tui.git.untrusted import lfs
+from sot_tui.git.untrusted.values import Remedy
+from sot_tui.git.worktrees import join_names_with_limit
 from sot_tui.servers.values import INCOMING_REFS
-from sot_tui.work import git
-from sot_tui.work.merges import fast_forward, hooks, inspection, plan as plans, records, target as targets
-from sot_tui.work.untrusted import lfs
-from sot_tui.work.untrusted.values import Remedy
-from sot_tui.work.worktrees import join_names_with_limit
 
 if TYPE_CHECKING:
-    from sot_tui.base.git.offers import Offer
-    from sot_tui.work.merges.context import MergeContext
+    from sot_tui.git.merges.context import MergeContext
+    from sot_tui.git.merges.pending.offers import Offer
 
 _LISTED_FILES = 3
 

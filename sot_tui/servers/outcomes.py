@@ -10,12 +10,12 @@ import os
 import time
 
 from sot_tui.base.errors import SotError
-from sot_tui.base.git.task_records import Outcome, TaskRecord, edit_task_records, read_task_records
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line, short_hash
 from sot_tui.fleet.planned.values import TITLE_CHARS
+from sot_tui.git import git
+from sot_tui.git.outcomes.task_records import Outcome, TaskRecord, edit_task_records, read_task_records
 from sot_tui.servers import links
-from sot_tui.work import git
 
 if TYPE_CHECKING:
     from collections.abc import Iterable

@@ -8,8 +8,8 @@ from __future__ import annotations
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
+from sot_tui.git import git, project as projects
 from sot_tui.servers import shallow_clones
-from sot_tui.work import git, project as projects
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

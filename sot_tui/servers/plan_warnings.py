@@ -9,14 +9,14 @@ from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.planned.guards import compare_projects
 from sot_tui.fleet.planned.warnings import guards as guard_warnings, servers as warnings
+from sot_tui.git import git
+from sot_tui.git.branches import start_point
+from sot_tui.git.working_copy import question
+from sot_tui.git.worktrees import join_names_with_limit
 from sot_tui.notify import settings as push_settings
 from sot_tui.servers import guards, lfs, proposing, secrets, sending
 from sot_tui.servers.surveying import fingerprint_list
 from sot_tui.servers.values import SurveyQuestion
-from sot_tui.work import git
-from sot_tui.work.branches import start_point
-from sot_tui.work.working_copy import question
-from sot_tui.work.worktrees import join_names_with_limit
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -9,11 +9,11 @@ from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import names
+from sot_tui.git import git
 from sot_tui.servers import links, lost_copies, partial_clones, secrets, sending, shallow_clones
 from sot_tui.servers.links import Link
 from sot_tui.servers.surveying import read_object_format
 from sot_tui.servers.values import CopyProposal, SurveyQuestion
-from sot_tui.work import git
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome

@@ -11,16 +11,11 @@ import tempfile
 from contextlib import suppress
 
 from sot_tui.base.errors import RefusedError, SotError, describe_error
-from sot_tui.base.git import offers
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.plurals import pluralize
-from sot_tui.servers import lfs, settings
-from sot_tui.servers.creating import require_copy
-from sot_tui.servers.surveying import count_own_commits
-from sot_tui.servers.values import INCOMING_REFS, name_branch_for_own_work
-from sot_tui.work import checkout, copies, git, offering
-from sot_tui.work.decisions import guard
-from sot_tui.work.merges import (
+from sot_tui.git import checkout, copies, git
+from sot_tui.git.decisions import guard
+from sot_tui.git.merges import (
     fast_forward,
     inspection,
     locking,
@@ -30,13 +25,18 @@ from sot_tui.work.merges import (
     steps,
     target as targets,
 )
-from sot_tui.work.outcomes import recording
-from sot_tui.work.remove_worktree import RemovalConsent
+from sot_tui.git.merges.pending import offering, offers
+from sot_tui.git.outcomes import recording
+from sot_tui.git.remove_worktree import RemovalConsent
+from sot_tui.servers import lfs, settings
+from sot_tui.servers.creating import require_copy
+from sot_tui.servers.surveying import count_own_commits
+from sot_tui.servers.values import INCOMING_REFS, name_branch_for_own_work
 
 if TYPE_CHECKING:
-    from sot_tui.base.git.offers import Offer, OfferedTask
+    from sot_tui.git.merges.context import MergeContext
+    from sot_tui.git.merges.pending.offers import Offer, OfferedTask
     from sot_tui.servers.values import BranchUpdate
-    from sot_tui.work.merges.context import MergeContext
 
 
 def find_undone_landing(update: BranchUpdate) -> str | None:

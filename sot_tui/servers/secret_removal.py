@@ -11,11 +11,11 @@ import os
 from sot_tui.base import paths
 from sot_tui.base.errors import SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.git import git, side_folders
+from sot_tui.git.working_copy import disposable
 from sot_tui.servers.creating import require_copy
 from sot_tui.servers.surveying import digest_file
 from sot_tui.servers.values import Secrets
-from sot_tui.work import git, side_folders
-from sot_tui.work.working_copy import disposable
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

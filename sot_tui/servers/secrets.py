@@ -13,11 +13,11 @@ from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.json_values import JsonDecodingError, decode_value
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
+from sot_tui.git import git, ignored_files
 from sot_tui.notify import settings as push_settings
 from sot_tui.servers import links, lost_copies
 from sot_tui.servers.surveying import digest_file
 from sot_tui.servers.values import MAX_SECRET_BYTES, Secrets, SurveyQuestion
-from sot_tui.work import git, ignored_files
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome

@@ -7,10 +7,10 @@ import os
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.plurals import pluralize
+from sot_tui.git import git
+from sot_tui.git.merges import plan as plans, undo
 from sot_tui.servers import gone_branches, links, lost_copies, outcomes, settings
 from sot_tui.servers.values import BranchUpdate, SurveyQuestion, name_branch_for_own_work
-from sot_tui.work import git
-from sot_tui.work.merges import plan as plans, undo
 
 if TYPE_CHECKING:
     from sot_tui.servers.connection import Server

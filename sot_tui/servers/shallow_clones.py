@@ -13,7 +13,7 @@ from contextlib import contextmanager
 
 from sot_tui.base.disk import Disk
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.work import git
+from sot_tui.git import git
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence

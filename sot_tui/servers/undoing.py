@@ -6,15 +6,15 @@ import os
 
 from sot_tui.base.errors import SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.client.machines import stored
+from sot_tui.git.merges import undo
+from sot_tui.git.merges.context import MergeFailureReason, MergeResult
 from sot_tui.servers import links, outcomes, sending
 from sot_tui.servers.connection import Server
 from sot_tui.servers.values import SurveyQuestion
-from sot_tui.wire.machines import stored
-from sot_tui.work.merges import undo
-from sot_tui.work.merges.context import MergeFailureReason, MergeResult
 
 if TYPE_CHECKING:
-    from sot_tui.work.merges.context import MergeContext
+    from sot_tui.git.merges.context import MergeContext
 
 
 def undo_landing(context: MergeContext, plan: undo.UndoPlan) -> MergeResult:

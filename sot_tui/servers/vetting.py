@@ -8,18 +8,18 @@ from __future__ import annotations
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.work import checkout, git, project as projects, worktrees
-from sot_tui.work.checks.output import pick_failure_line
-from sot_tui.work.merges import dry_run, hooks, inspection, plan as plans, wording, workbench
-from sot_tui.work.merges.commits import CommitsToMerge
-from sot_tui.work.merges.context import MergeStoppedError
-from sot_tui.work.merges.vetting import private_files
-from sot_tui.work.merges.vetting.hook_verdict import WholeChange
-from sot_tui.work.untrusted import checkout_guard
+from sot_tui.git import checkout, git, project as projects, worktrees
+from sot_tui.git.checks.output import pick_failure_line
+from sot_tui.git.merges import dry_run, hooks, inspection, plan as plans, wording, workbench
+from sot_tui.git.merges.commits import CommitsToMerge
+from sot_tui.git.merges.context import MergeStoppedError
+from sot_tui.git.merges.vetting import private_files
+from sot_tui.git.merges.vetting.hook_verdict import WholeChange
+from sot_tui.git.untrusted import checkout_guard
 
 if TYPE_CHECKING:
-    from sot_tui.base.git.offers import Offer
-    from sot_tui.work.merges.context import MergeContext
+    from sot_tui.git.merges.context import MergeContext
+    from sot_tui.git.merges.pending.offers import Offer
 
 _BRANCH = f"{worktrees.BRANCH_PREFIX}from-server"
 """The branch on which the hooks find the work. The server's own names are not trusted."""

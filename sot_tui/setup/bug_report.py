@@ -31,7 +31,7 @@ _ENTRY_START = re.compile(r"(?P<time>\d{4}-\d\d-\d\dT[\d:]+Z) .*\((?P<release>so
 _EXCEPTION = re.compile(r"(?P<type>(?:from )?[A-Za-z_]\w*)(?:: .*)?")
 """A line that names an exception, such as `KeyError: 'id'` or `from OSError`."""
 _FRAME = re.compile(r'  File "(?:.*/)?(?P<file>[^/"]+/[^/"]+)", line (?P<line>\d+), in (?P<function>[\w<>]+)')
-"""A line of a traceback, such as `  File "/lib/sot_tui/web.py", line 12, in serve`."""
+"""A line of a traceback, such as `  File "/lib/sot_tui/web/server.py", line 12, in serve`."""
 
 
 def format_bug_report(disk: Disk, environ: Mapping[str, str], findings: Sequence[DoctorFinding]) -> str:

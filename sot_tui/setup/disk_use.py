@@ -14,9 +14,9 @@ from sot_tui.base import paths
 from sot_tui.base.disk import Disk
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.reading.stored_terminals import read_stored_terminal_ids
+from sot_tui.git import git, side_folders
+from sot_tui.git.merges import locking
 from sot_tui.history import index, removed_agents
-from sot_tui.work import git, side_folders
-from sot_tui.work.merges import locking
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Mapping

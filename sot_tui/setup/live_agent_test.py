@@ -16,10 +16,10 @@ from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.program import executable_path, find_on_path
-from sot_tui.caller import announced_mail, scratch
+from sot_tui.client.local_engine import LocalEngineClient
 from sot_tui.fleet.values.requests import KEYS
+from sot_tui.identity import announced_mail, scratch
 from sot_tui.setup.doctor.finding import DoctorFinding, fault, ok
-from sot_tui.wire.local_engine import LocalEngineClient
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping

@@ -10,18 +10,18 @@ import json
 import os
 import sys
 
-from sot_tui import cli
 from sot_tui.agents import catalog
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.sessions import handle_links
 from sot_tui.agents.talk.tool_calls import parse_tool_call
 from sot_tui.base.errors import ExitCode, RefusedError, SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.cli import dispatch
+from sot_tui.cli.shared import agent_command
+from sot_tui.cli.shared.console import print_stderr, set_typed_command
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.hooks import subagent
 from sot_tui.hooks.approval import decision
-from sot_tui.verbs.shared import agent_command
-from sot_tui.verbs.shared.console import print_stderr, set_typed_command
 
 if TYPE_CHECKING:
     from typing import Any
@@ -39,7 +39,7 @@ def main(agent: str) -> int:
     if call.standard_input:
         _replace_standard_input(call.standard_input)
     set_typed_command(call.verb)
-    return cli.main(call.arguments)
+    return dispatch.main(call.arguments)
 
 
 def _accept_call(agent: str, params: dict[str, Any]) -> ToolCall:

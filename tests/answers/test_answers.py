@@ -11,8 +11,8 @@ from contextlib import ExitStack, contextmanager
 
 import pytest
 
+from sot_tui.client import daemon_lock
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.wire import daemon_lock
 from tests.answers.scripted_claude import SILENT, ScriptedClaude, ScriptedProcess, answer_socket_path
 from tests.protocol.e2e.test_verbs_process import beneath
 from tests.support.e2e.cli_sandbox import COMMAND
@@ -33,7 +33,7 @@ input()
 TYPE_ONE = """
 import os, sys
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.wire.local_engine import LocalEngineClient
+from sot_tui.client.local_engine import LocalEngineClient
 client = LocalEngineClient(get_current_comm_home(), os.environ)
 client.send_request("pty.input", workspace_id=sys.argv[1], data_b64="MQ==")
 """

@@ -2,11 +2,11 @@
 
 import pytest
 
-from sot_tui.base.git.check import WorkCheck, WorkDoubts
 from sot_tui.fleet.checks.morning import add_merge_order
-from sot_tui.work.checks.output import excerpt_failure
-from sot_tui.work.working_copy import question
-from sot_tui.work.working_copy.values import ProjectRecipe
+from sot_tui.git.checks.check import WorkCheck, WorkDoubts
+from sot_tui.git.checks.output import excerpt_failure
+from sot_tui.git.working_copy import question
+from sot_tui.git.working_copy.values import ProjectRecipe
 from tests.compat.release_2d6cb4a import install_task_agent
 from tests.planned.night import Night
 from tests.planned.short_waits import SHORT_WAITS

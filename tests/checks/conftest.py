@@ -1,7 +1,7 @@
 import pytest
 
 from sot_tui.comm.home import CommHome
-from sot_tui.work.merges.context import MergeContext
+from sot_tui.git.merges.context import MergeContext
 from tests.checks.workshop import Workshop
 from tests.merges.conftest import box, forked_subprocesses, machine, open_dashboard, project
 from tests.planned.stand_ins import NOW

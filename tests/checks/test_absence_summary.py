@@ -6,9 +6,6 @@ import os
 import pytest
 
 from sot_tui.agents.report import IDLE
-from sot_tui.base.git.check import CheckState, TurnEnd, WorkCheck
-from sot_tui.base.git.folder_ids import make_id
-from sot_tui.base.git.task_records import Outcome, TaskRecord, edit_task_records
 from sot_tui.engine.checks.absence import AbsenceTracker
 from sot_tui.engine.checks.merged_tasks import MergedTaskTracker
 from sot_tui.engine.checks.store import CheckRecord, CheckStore
@@ -21,6 +18,9 @@ from sot_tui.fleet.checks.morning import LONG_ABSENCE_SECS
 from sot_tui.fleet.merges import MergedTask, MergeQueueEntry, MergeState
 from sot_tui.fleet.values.attention import Absence
 from sot_tui.fleet.values.fleet import Fleet
+from sot_tui.git.checks.check import CheckState, TurnEnd, WorkCheck
+from sot_tui.git.outcomes.folder_ids import make_id
+from sot_tui.git.outcomes.task_records import Outcome, TaskRecord, edit_task_records
 from tests.planned.stand_ins import (
     AGENT,
     EXITED,

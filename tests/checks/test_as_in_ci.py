@@ -6,10 +6,10 @@ from pathlib import Path
 import pytest
 
 from sot_tui.base import paths
-from sot_tui.base.git.check import CheckState
 from sot_tui.fleet.checks.wording import check_as_json, describe_check_in_full
-from sot_tui.work.working_copy import question
-from sot_tui.work.working_copy.databases import describe_shared_database
+from sot_tui.git.checks.check import CheckState
+from sot_tui.git.working_copy import question
+from sot_tui.git.working_copy.databases import describe_shared_database
 
 
 def test_commands_get_a_port_and_containers_separate_from_those_of_the_user(shop, tmp_path, monkeypatch):

@@ -2,7 +2,7 @@
 
 import pytest
 
-from sot_tui.work.checks.output import count_skipped_tests
+from sot_tui.git.checks.output import count_skipped_tests
 from tests.support.polling import until
 
 

@@ -4,7 +4,6 @@ import pytest
 
 from sot_tui.agents.report import IDLE, WORKING
 from sot_tui.base.clock import format_timestamp
-from sot_tui.base.git.check import TurnEnd
 from sot_tui.engine.checks.pushes import LONGEST_TURN_SECS, LONGEST_WAIT_SECS, QUIET_SECS, CheckPushes
 from sot_tui.fleet.lifecycle.records import StartedTask
 from sot_tui.fleet.planned.conditions import AT, StartCondition
@@ -14,6 +13,7 @@ from sot_tui.fleet.values.engine import ServiceFailure
 from sot_tui.fleet.values.prompts import Continuation, PromptQueue
 from sot_tui.fleet.values.registry import RegistryEntry
 from sot_tui.fleet.values.states import State
+from sot_tui.git.checks.check import TurnEnd
 from sot_tui.notify.engine_pushes import PushQueueState
 from sot_tui.notify.unhooked_needs import build_pushes_for_waiting_agents, list_checked_sessions
 from tests.planned.stand_ins import (

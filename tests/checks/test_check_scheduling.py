@@ -10,7 +10,6 @@ import pytest
 from sot_tui.agents.report import BLOCKED, ERROR, IDLE, WORKING, BackgroundTask
 from sot_tui.agents.sessions.usage import SessionUsage
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.git.check import CheckState, WorkCheck
 from sot_tui.engine.checks import base_trial, commands, jobs, service
 from sot_tui.engine.checks.service import CheckService
 from sot_tui.engine.checks.store import CheckRecord, CheckRequest
@@ -18,6 +17,7 @@ from sot_tui.engine.client import ReadCheckOutput, RunCheck
 from sot_tui.engine.comm.home_scan import MessageFolderScanner
 from sot_tui.engine.jobs.worker_process import WorkerDiedError
 from sot_tui.engine.service_supervisor import cancel_and_wait
+from sot_tui.git.checks.check import CheckState, WorkCheck
 from tests.checks.without_workers import (
     AFTER_TURN,
     CHECKING,

@@ -7,7 +7,6 @@ import pytest
 from sot_tui.agents.report import IDLE, WORKING, StatusReport
 from sot_tui.agents.sessions.session import INTERRUPTED
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.git.check import CheckState, WorkCheck
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.checks import commands, jobs, lapses, tries
 from sot_tui.engine.checks.lapses import LapseDetector
@@ -16,9 +15,10 @@ from sot_tui.engine.checks.store import CheckRecord, CheckStore
 from sot_tui.engine.checks.tries import decide_next_try
 from sot_tui.engine.client import ReadCheckOutput, RemovePrompt, RunCheck, StopTries
 from sot_tui.fleet.values.prompts import PromptQueue, QueuedPrompt
-from sot_tui.work.checks.run import TurnCheck
-from sot_tui.work.checks.values import CheckDetails
-from sot_tui.work.merges.context import MergeContext
+from sot_tui.git.checks.check import CheckState, WorkCheck
+from sot_tui.git.checks.run import TurnCheck
+from sot_tui.git.checks.values import CheckDetails
+from sot_tui.git.merges.context import MergeContext
 from tests.checks.without_workers import AFTER_TURN, CHECKING, FAILED, INPUTS, NEXT_TURN, NOT_RUN, PASSED, checks
 from tests.planned.stand_ins import AGENT, EXITED, FINISHED, FOLDER, engine, make_agent, make_queue
 

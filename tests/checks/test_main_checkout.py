@@ -5,7 +5,7 @@ import time
 
 import pytest
 
-from sot_tui.work.checks.stray_files import list_main_checkout_changes, remember_main_checkout
+from sot_tui.git.checks.stray_files import list_main_checkout_changes, remember_main_checkout
 from tests.planned.stand_ins import git, make_repository
 
 

@@ -7,11 +7,11 @@ import pytest
 
 from sot_tui.agents.report import WORKING
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.git.check import CheckState, Hunk, PassEvidence, UntestedSearch, WorkCheck, WorkDoubts
 from sot_tui.engine.checks import jobs
-from sot_tui.work.checks import run, untested
-from sot_tui.work.checks.changed_tests import CheckFiles
-from sot_tui.work.checks.values import CheckDetails, CheckInputs
+from sot_tui.git.checks import run, untested
+from sot_tui.git.checks.changed_tests import CheckFiles
+from sot_tui.git.checks.check import CheckState, Hunk, PassEvidence, UntestedSearch, WorkCheck, WorkDoubts
+from sot_tui.git.checks.values import CheckDetails, CheckInputs
 from tests.checks.without_workers import CHECKING, MERGE, NEXT_TURN, PASSED, checks
 from tests.checks.workshop import make_plan, stop
 from tests.planned.stand_ins import AGENT, commit, engine, make_repository

@@ -3,9 +3,9 @@
 import pytest
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.git.check import CheckState
-from sot_tui.work import changes, new_worktree
-from sot_tui.work.conflict_forecast import ConflictForecaster
+from sot_tui.git import changes, new_worktree
+from sot_tui.git.checks.check import CheckState
+from sot_tui.git.conflict_forecast import ConflictForecaster
 from tests.merges.queue_driver import enqueue, states, wait_for_batch
 from tests.support.sweeps import sweep
 

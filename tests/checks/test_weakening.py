@@ -5,10 +5,10 @@ from types import SimpleNamespace
 
 import pytest
 
-from sot_tui.base.git.check import WorkDoubts
+from sot_tui.cli.commands.worktree import merge_selection
 from sot_tui.fleet.checks.wording import describe_check, explain_check
-from sot_tui.verbs.worktree import merge_selection
-from sot_tui.work.checks.weakening import find_weakened_files
+from sot_tui.git.checks.check import WorkDoubts
+from sot_tui.git.checks.weakening import find_weakened_files
 from tests.planned.stand_ins import commit, make_repository
 from tests.support.screens.fleets import NOW
 from tests.support.screens.night import Night

@@ -7,16 +7,16 @@ from types import SimpleNamespace
 import pytest
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.git.check import BaseTestResult, CheckState, PassEvidence
-from sot_tui.work.checks import inputs, output, run
-from sot_tui.work.checks.base import try_base
-from sot_tui.work.checks.output import pick_failure_line
-from sot_tui.work.checks.steps import keep_only_tests
-from sot_tui.work.checks.stray_files import list_main_checkout_changes
-from sot_tui.work.checks.values import CheckDetails, CheckInputs
-from sot_tui.work.merges import locking
-from sot_tui.work.working_copy import approval, question
-from sot_tui.work.working_copy.values import ProjectRecipe
+from sot_tui.git.checks import inputs, output, run
+from sot_tui.git.checks.base import try_base
+from sot_tui.git.checks.check import BaseTestResult, CheckState, PassEvidence
+from sot_tui.git.checks.output import pick_failure_line
+from sot_tui.git.checks.steps import keep_only_tests
+from sot_tui.git.checks.stray_files import list_main_checkout_changes
+from sot_tui.git.checks.values import CheckDetails, CheckInputs
+from sot_tui.git.merges import locking
+from sot_tui.git.working_copy import approval, question
+from sot_tui.git.working_copy.values import ProjectRecipe
 from tests.checks.workshop import stop
 from tests.planned.stand_ins import NOW, commit, git, make_repository
 

@@ -2,12 +2,12 @@
 
 import pytest
 
-from sot_tui.base.git.check import NO_TESTS, CheckState
 from sot_tui.fleet.checks.wording import describe_check
-from sot_tui.work.checks import totals
-from sot_tui.work.checks.base import try_base
-from sot_tui.work.merges import checking
-from sot_tui.work.project import split_output_into_lines
+from sot_tui.git.checks import totals
+from sot_tui.git.checks.base import try_base
+from sot_tui.git.checks.check import NO_TESTS, CheckState
+from sot_tui.git.merges import checking
+from sot_tui.git.project import split_output_into_lines
 
 NODE = "ℹ tests 0\nℹ suites 0\nℹ pass 0\nℹ fail 0\nℹ cancelled 0\nℹ skipped 0"
 PYTEST = "collected 0 items\n======= no tests ran in 0.01s ======="

@@ -6,14 +6,14 @@ from types import SimpleNamespace
 
 import pytest
 
-from sot_tui.base.git.check import CheckState, WorkCheck
 from sot_tui.engine.checks import base_trial, jobs, lapses, service
 from sot_tui.engine.checks.service import CheckService
 from sot_tui.engine.checks.store import CheckStore
 from sot_tui.engine.sessions.session_watch import create_session_watcher
 from sot_tui.fleet.checks.check_file import read_checks
 from sot_tui.fleet.merges import MergeQueueEntry
-from sot_tui.work.checks.values import CheckDetails, CheckInputs, CheckReport
+from sot_tui.git.checks.check import CheckState, WorkCheck
+from sot_tui.git.checks.values import CheckDetails, CheckInputs, CheckReport
 from tests.planned.stand_ins import AGENT, FINISHED, FOLDER, REPOSITORY, make_fleet, with_numbered_turns
 from tests.support.simulated_engine import settle
 

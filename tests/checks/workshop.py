@@ -11,12 +11,12 @@ from sot_tui.engine.checks.store import CheckStore
 from sot_tui.engine.core import EngineCore
 from sot_tui.fleet.checks.check_file import read_checks
 from sot_tui.fleet.values.fleet import Fleet
-from sot_tui.work import new_worktree
-from sot_tui.work.checks.run import TurnCheck
-from sot_tui.work.checks.values import CheckDetails
-from sot_tui.work.merges.context import MergeContext, MergeFailureReason, MergeStoppedError
-from sot_tui.work.working_copy import question
-from sot_tui.work.working_copy.values import ProjectRecipe
+from sot_tui.git import new_worktree
+from sot_tui.git.checks.run import TurnCheck
+from sot_tui.git.checks.values import CheckDetails
+from sot_tui.git.merges.context import MergeContext, MergeFailureReason, MergeStoppedError
+from sot_tui.git.working_copy import question
+from sot_tui.git.working_copy.values import ProjectRecipe
 from tests.merges.project import LONG_AGO
 from tests.support.polling import until
 

@@ -4,9 +4,9 @@ import os
 
 import pytest
 
-from sot_tui.caller import start_defaults
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.fleet.planned.proposal_file import read_proposals
+from sot_tui.spawn import start_defaults
 from tests.planned.short_waits import SHORT_WAITS
 from tests.support.polling import read_json_lines, until
 

@@ -8,9 +8,9 @@ import subprocess
 
 import pytest
 
-from sot_tui import cli
+from sot_tui.cli import dispatch
+from sot_tui.client import endpoints
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.wire import endpoints
 from tests.compat.release import run
 
 ARGUMENTS = {
@@ -46,7 +46,7 @@ NEED_A_DAEMON = ("prompt @", "answer", "away on", "spawn")
 LINES = [
     *(
         f"sot-tui {verb} {words}"
-        for verb in sorted(cli.VERBS, key="leave".__eq__)
+        for verb in sorted(dispatch.VERBS, key="leave".__eq__)
         for words in ARGUMENTS.get(verb, [""])
     ),
     *(f"sotd {words}" for words in ("stop", "stdio-bridge", "moved ~/gone", "restart", "stop")),

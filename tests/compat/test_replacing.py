@@ -16,8 +16,8 @@ import pytest
 
 import sot_tui
 from sot_tui.base import about, machine_name, paths, processes
+from sot_tui.client import daemon_lock
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.wire import daemon_lock
 from tests.answers.questions import ntfy_server
 from tests.answers.questions.question_sessions import QuestionSession
 from tests.compat.release import archive

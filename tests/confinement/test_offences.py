@@ -11,15 +11,15 @@ from pathlib import Path
 import pytest
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.git.check import CheckState
 from sot_tui.comm.home import get_current_comm_home
+from sot_tui.git import new_worktree
+from sot_tui.git.checks.base import try_base
+from sot_tui.git.checks.check import CheckState
+from sot_tui.git.confinement import bubblewrap, marks
+from sot_tui.git.merges.context import MergeContext
+from sot_tui.git.working_copy import setup_command, teardown
 from sot_tui.setup.doctor.finding import FindingLevel
 from sot_tui.setup.self_test import proofs
-from sot_tui.work import new_worktree
-from sot_tui.work.checks.base import try_base
-from sot_tui.work.confinement import bubblewrap, marks
-from sot_tui.work.merges.context import MergeContext
-from sot_tui.work.working_copy import setup_command, teardown
 from tests.confinement.offences import PORT, Belongings
 
 pytestmark = pytest.mark.needs("bwrap")

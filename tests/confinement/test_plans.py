@@ -12,10 +12,10 @@ import pytest
 from sot_tui.base import paths
 from sot_tui.engine.client import CountTrials, PlanTasks, TrialCount
 from sot_tui.fleet.planned.warnings.agents import warn_of_unconfinable_commands
+from sot_tui.git.working_copy import question
+from sot_tui.git.working_copy.values import ProjectRecipe
 from sot_tui.screens.planned import trials
 from sot_tui.screens.planned.plan_dialog import PlanDialog
-from sot_tui.work.working_copy import question
-from sot_tui.work.working_copy.values import ProjectRecipe
 from tests.planned.night import GATE, Night, git
 from tests.planned.test_task_dialogs import PLAN, REQUEST, make_scene
 from tests.support.polling import until

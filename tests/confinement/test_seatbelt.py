@@ -5,9 +5,9 @@ import sys
 import pytest
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.work.confinement import seatbelt
-from sot_tui.work.confinement.access import Access, GitFolder
-from sot_tui.work.confinement.system import SystemConfinement
+from sot_tui.git.confinement import seatbelt
+from sot_tui.git.confinement.access import Access, GitFolder
+from sot_tui.git.confinement.system import SystemConfinement
 
 TOP = '/Users/ann/shop")(allow default'
 ACCESS = Access(

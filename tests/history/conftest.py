@@ -6,7 +6,7 @@ import json
 
 import pytest
 
-from sot_tui import cli
+from sot_tui.cli import dispatch
 
 
 @pytest.fixture
@@ -18,7 +18,7 @@ def home(comm_home):
 def run(capfd):
     def run_command(*args, code=0):
         capfd.readouterr()
-        assert cli.main(list(args)) == code, capfd.readouterr()
+        assert dispatch.main(list(args)) == code, capfd.readouterr()
         captured = capfd.readouterr()
         return json.loads(captured.out) if "--json" in args else captured.out + captured.err
 

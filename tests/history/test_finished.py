@@ -14,11 +14,11 @@ from bench.shared.transcripts import RECORDINGS_FOLDER, write_transcript
 from sot_tui.agents.transcripts.events import MAIL, USER
 from sot_tui.base.clock import SystemClock
 from sot_tui.comm.home import CommHome
+from sot_tui.git import new_worktree
+from sot_tui.git.branches import landed
 from sot_tui.history import finished
 from sot_tui.history.files import TranscriptArchive
 from sot_tui.history.merge_status import MERGED, NOT_COMMITTED, NOT_MERGED, UNKNOWN, BranchMergeHistory
-from sot_tui.work import new_worktree
-from sot_tui.work.branches import landed
 from tests.history.transcripts import open_archive
 from tests.planned.stand_ins import commit, git, make_repository
 

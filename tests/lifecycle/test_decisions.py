@@ -10,8 +10,6 @@ from sot_tui.agents.report import BLOCKED, DONE, WORKING
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.git.check import TurnEnd
-from sot_tui.base.git.decision_file import read_decisions
 from sot_tui.engine.client import AcceptTask, RejectTask, ReopenTask, StopAgentTerminal
 from sot_tui.engine.comm.home_scan import MessageFolderScanner
 from sot_tui.engine.lifecycle import commands, versions
@@ -28,8 +26,10 @@ from sot_tui.fleet.planned.followers import judge_follower
 from sot_tui.fleet.planned.task_file import RUNNING, StoredTask
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import get_reason_agent_needs_user
-from sot_tui.work import checkout
-from sot_tui.work.decisions import guard
+from sot_tui.git import checkout
+from sot_tui.git.checks.check import TurnEnd
+from sot_tui.git.decisions import guard
+from sot_tui.git.decisions.decision_file import read_decisions
 from tests.planned.stand_ins import (
     AGENT,
     FAILS,

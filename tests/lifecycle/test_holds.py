@@ -3,7 +3,7 @@
 import pytest
 
 from sot_tui.agents.report import BLOCKED, DONE, ERROR, WORKING
-from sot_tui.base.git.turn_mark import TurnMark
+from sot_tui.agents.sessions.turn_mark import TurnMark
 from sot_tui.engine.client import ContinueStoppedAgents, SendPromptResult
 from sot_tui.engine.limits.continuing import UsageLimitHandler
 from sot_tui.engine.notify.pushing import PushService

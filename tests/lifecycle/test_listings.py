@@ -7,7 +7,7 @@ import pytest
 from sot_tui.agents.report import DONE
 from sot_tui.fleet.reading import scan
 from sot_tui.fleet.values.states import State
-from sot_tui.work import gh
+from sot_tui.git import gh
 from tests.lifecycle.test_waits import ENTRY, make_night
 from tests.planned.stand_ins import AGENT, FAILS, ROW
 from tests.support.in_process_commands import run

@@ -10,8 +10,6 @@ from dataclasses import dataclass, field, replace
 from sot_tui.agents.report import BLOCKED, DONE, ERROR, IDLE, REPORT, WORKING, StatusReport
 from sot_tui.agents.sessions.session import Session
 from sot_tui.base.clock import format_timestamp
-from sot_tui.base.git.check import CheckState, TurnEnd, WorkCheck, WorkDoubts
-from sot_tui.base.git.decisions import Decision
 from sot_tui.fleet.lifecycle.decide import Finding, Recovery, TaskFacts, decide_phase
 from sot_tui.fleet.lifecycle.phases import Cause, Phase, Step
 from sot_tui.fleet.lifecycle.records import StartedTask
@@ -25,6 +23,8 @@ from sot_tui.fleet.values.prompts import PromptQueue, QueuedPrompt
 from sot_tui.fleet.values.registry import RegistryEntry
 from sot_tui.fleet.values.states import State
 from sot_tui.fleet.values.terminals import RowSnapshot
+from sot_tui.git.checks.check import CheckState, TurnEnd, WorkCheck, WorkDoubts
+from sot_tui.git.decisions.decisions import Decision
 
 START = 1_800_000_000.0
 USERS_STEPS = {Step.START, Step.ANSWER, Step.CONTINUE, Step.SEND_BACK, Step.REVIEW, Step.LAND}

@@ -7,9 +7,8 @@ from types import SimpleNamespace
 import pytest
 
 from sot_tui.agents.report import BLOCKED, DONE, ERROR, IDLE, WORKING
+from sot_tui.agents.sessions.turn_mark import TurnMark
 from sot_tui.base import paths
-from sot_tui.base.git.decisions import Decision
-from sot_tui.base.git.turn_mark import TurnMark
 from sot_tui.engine.comm.home_scan import MessageFolderScanner
 from sot_tui.engine.sessions.session_watch import create_session_watcher
 from sot_tui.engine.turns.turn_numbers import TurnCounter
@@ -25,7 +24,8 @@ from sot_tui.fleet.terminals import ENDED_BY_USER
 from sot_tui.fleet.turns.last_turn import has_gone_on
 from sot_tui.fleet.turns.turn_file import read_turns
 from sot_tui.fleet.turns.values import TurnState
-from sot_tui.pulls.values import CombinedRequestPart, PullRequestStatus, ReturnedTask
+from sot_tui.git.decisions.decisions import Decision
+from sot_tui.git.pulls.values import CombinedRequestPart, PullRequestStatus, ReturnedTask
 from tests.planned.stand_ins import (
     AGENT,
     EXITED,

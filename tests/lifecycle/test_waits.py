@@ -13,7 +13,6 @@ from sot_tui.agents.transcripts.summaries.follower import TranscriptFollower
 from sot_tui.agents.transcripts.summaries.summary import EMPTY
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.disk import Disk
-from sot_tui.base.git.check import CheckState, TurnEnd, WorkDoubts
 from sot_tui.engine.planned import proposals
 from sot_tui.fleet import as_json, explanation
 from sot_tui.fleet.lifecycle.phases import Cause, Phase
@@ -30,6 +29,7 @@ from sot_tui.fleet.values.prompts import PromptQueue, QueuedPrompt
 from sot_tui.fleet.values.registry import RegistryEntry
 from sot_tui.fleet.values.requests import MAIL, PendingAgentRequest
 from sot_tui.fleet.values.states import State
+from sot_tui.git.checks.check import CheckState, TurnEnd, WorkDoubts
 from tests.planned.stand_ins import AGENT, FOLDER, NOW, PASS, REPOSITORY, ROW, UNCHECKED, make_fleet, make_task
 
 LIST = identify_list(make_task())

@@ -10,8 +10,8 @@ import pytest
 
 from sot_tui.agents import conversations
 from sot_tui.agents.report import DONE, ERROR, REPORT, StatusReport
+from sot_tui.agents.sessions.turn_mark import TurnMark
 from sot_tui.base import paths
-from sot_tui.base.git.turn_mark import TurnMark
 from sot_tui.engine.client import ChangeAccount, ContinueStoppedAgents, SendPromptResult
 from sot_tui.engine.limits import continuing
 from sot_tui.engine.limits.auto_continue import MAX_RETRIES, RECENT_SECS, AutoContinuer

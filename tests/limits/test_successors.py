@@ -24,7 +24,6 @@ from sot_tui.agents.transcripts.reading.entries import (
 )
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.git.check import CheckState, WorkCheck
 from sot_tui.engine.client import HandOverWork, PlanHandOver
 from sot_tui.engine.limits import continuing, hand_over_notes, successors
 from sot_tui.engine.limits.hand_over_journal import RETURNING, STARTING, AgentLaunch, HandOver, HandOverJournal
@@ -32,6 +31,7 @@ from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus
 from sot_tui.engine.terminals.row import TerminalPhase, TerminalRequestRefused
 from sot_tui.fleet.queue_file import AGENT_ENDED
 from sot_tui.fleet.values.prompts import Continuation
+from sot_tui.git.checks.check import CheckState, WorkCheck
 from tests.prompts.prompt_scene import ENDED, SESSION, make_prompt
 from tests.support.fake_system import EPOCH
 

@@ -5,10 +5,10 @@ import subprocess
 import pytest
 
 from sot_tui.base import about
+from sot_tui.client import client as wire
+from sot_tui.client.machines import daemon_connection, ssh
+from sot_tui.client.machines.stored import RemoteMachine
 from sot_tui.comm.home import CommHome
-from sot_tui.wire import client as wire
-from sot_tui.wire.machines import daemon_connection, ssh
-from sot_tui.wire.machines.stored import RemoteMachine
 from tests.support.fake_system import JumpingClock
 
 ATLAS = RemoteMachine("atlas", "atlas")

@@ -2,9 +2,9 @@
 
 import asyncio
 
+from sot_tui.client.machines.status import ConnectionState
 from sot_tui.engine.client import CreateRow, KeyPress, SetAwayMode, StopAgentTerminal, TerminalUnavailable
 from sot_tui.fleet.values.engine import EngineRole
-from sot_tui.wire.machines.status import ConnectionState
 from tests.support.machine import DEADLINE_SECS
 from tests.support.polling import eventually
 

@@ -8,9 +8,9 @@ import pytest
 
 from sot_tui.base import about, paths
 from sot_tui.base.errors import RefusedError
-from sot_tui.wire import client as wire
-from sot_tui.wire.machines import command_log, daemon_connection, handshake, ssh
-from sot_tui.wire.machines.status import MachineUnreachable
+from sot_tui.client import client as wire
+from sot_tui.client.machines import command_log, daemon_connection, handshake, ssh
+from sot_tui.client.machines.status import MachineUnreachable
 from tests.machines.scripted_ssh import ATLAS, home, play, reply, welcome
 
 __all__ = ["home", "play"]

@@ -8,7 +8,10 @@ from types import SimpleNamespace
 import pytest
 
 from sot_tui.base import about, json_values
-from sot_tui.caller import ancestry, user_check
+from sot_tui.client import client as wire
+from sot_tui.client.machines import untrusted
+from sot_tui.client.machines.status import MachineUnreachable
+from sot_tui.client.machines.stored import RemoteMachine
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.client import CommandOutcome, KeyPress, SendPrompt, SendPromptResult, SetAwayMode
 from sot_tui.engine.machines import client as machine_client, decoding, ssh_connection
@@ -19,12 +22,9 @@ from sot_tui.engine.terminals.capsule.capsule_client import CapsuleUnreachable
 from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
 from sot_tui.engine.window.window_client import CollectedReply, RequestNotSent
 from sot_tui.fleet.values.engine import EngineRole
+from sot_tui.identity import ancestry, user_check
 from sot_tui.wake.intake import TAKEN_IN
 from sot_tui.wake.terminal import TerminalEmulator
-from sot_tui.wire import client as wire
-from sot_tui.wire.machines import untrusted
-from sot_tui.wire.machines.status import MachineUnreachable
-from sot_tui.wire.machines.stored import RemoteMachine
 
 pytestmark = [pytest.mark.guard, pytest.mark.shorten(machine_client, RECONNECT_PAUSES=(0,), FATE_WAIT_SECS=600)]
 

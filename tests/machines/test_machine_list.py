@@ -8,13 +8,13 @@ from types import SimpleNamespace
 import pytest
 
 from sot_tui.base.errors import RefusedError, UsageError
+from sot_tui.client.machines import adding, ssh, stored
+from sot_tui.client.machines.status import LoginFailed, NotInstalledOnMachine
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.client import SendPrompt
 from sot_tui.engine.machines.client import LateCommandResultNotice, RemoteEngineClient
 from sot_tui.screens.machines import connections as connections_module, dialog as dialog_module
 from sot_tui.screens.window_state import DashboardState
-from sot_tui.wire.machines import adding, ssh, stored
-from sot_tui.wire.machines.status import LoginFailed, NotInstalledOnMachine
 from tests.machines.scripted_ssh import ATLAS, home, play, welcome
 from tests.support.screens.scenes import Scene
 

@@ -7,8 +7,8 @@ import pytest
 
 from sot_tui.base import about
 from sot_tui.base.errors import RefusedError
+from sot_tui.client.machines import adding
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.wire.machines import adding
 
 OLD_PYTHON = "#!/bin/sh\nexit 1\n"
 """Fails the test of its version, and can do nothing else."""

@@ -3,11 +3,11 @@
 import pytest
 
 from sot_tui.base import about
+from sot_tui.client import client as wire
+from sot_tui.client.machines import handshake
+from sot_tui.client.machines.status import ConnectionState
 from sot_tui.engine.control_socket.ops.admission import ClientHello, HandshakeValidator
 from sot_tui.engine.machines import client as machine_client
-from sot_tui.wire import client as wire
-from sot_tui.wire.machines import handshake
-from sot_tui.wire.machines.status import ConnectionState
 from tests.machines.scripted_ssh import reply
 from tests.support.polling import eventually
 

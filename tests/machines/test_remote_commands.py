@@ -8,15 +8,15 @@ from types import SimpleNamespace
 import pytest
 
 from sot_tui.base.errors import RefusedError, SotError, UsageError
+from sot_tui.cli.commands.machines import listings, on_machine, remote_agents, remote_spawn
+from sot_tui.cli.commands.machines.survey import MachineReply
+from sot_tui.cli.commands.questions import wait
+from sot_tui.cli.shared import agent_lookup
+from sot_tui.client import bridge
+from sot_tui.client.machines import adding, ssh, stored
+from sot_tui.client.machines.daemon_connection import RemoteDaemonConnection
+from sot_tui.client.machines.status import MachineUnreachable, NotInstalledOnMachine
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.verbs.machines import listings, on_machine, remote_agents, remote_spawn
-from sot_tui.verbs.machines.survey import MachineReply
-from sot_tui.verbs.questions import wait
-from sot_tui.verbs.shared import agent_lookup
-from sot_tui.wire import bridge
-from sot_tui.wire.machines import adding, ssh, stored
-from sot_tui.wire.machines.daemon_connection import RemoteDaemonConnection
-from sot_tui.wire.machines.status import MachineUnreachable, NotInstalledOnMachine
 from tests.support.fake_system import JumpingClock
 from tests.support.in_process_commands import need, run
 

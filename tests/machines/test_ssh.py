@@ -8,10 +8,10 @@ import pytest
 
 from sot_tui.base import paths
 from sot_tui.base.program import NO_PROGRAMS_VARIABLE
+from sot_tui.client.machines import ssh
+from sot_tui.client.machines.status import MachineUnreachable
+from sot_tui.client.machines.stored import RemoteMachine
 from sot_tui.comm.home import CommHome
-from sot_tui.wire.machines import ssh
-from sot_tui.wire.machines.status import MachineUnreachable
-from sot_tui.wire.machines.stored import RemoteMachine
 from tests.machines.scripted_ssh import ATLAS, TIMEOUTS, home
 
 __all__ = ["home"]

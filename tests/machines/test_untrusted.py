@@ -8,10 +8,10 @@ import time
 import pytest
 
 from sot_tui.base import about
+from sot_tui.client import client as wire
+from sot_tui.client.machines import untrusted
+from sot_tui.client.machines.status import ConnectionState
 from sot_tui.engine.machines import ssh_connection
-from sot_tui.wire import client as wire
-from sot_tui.wire.machines import untrusted
-from sot_tui.wire.machines.status import ConnectionState
 from tests.support.polling import eventually
 
 WELCOME = {"app_version": about.RELEASE, "host": "atlas", "session_id": "s"}

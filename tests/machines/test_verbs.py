@@ -11,11 +11,11 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui import cli
 from sot_tui.base import about, paths
 from sot_tui.base.errors import UsageError
+from sot_tui.cli import dispatch
+from sot_tui.client.machines import adding, ssh, stored
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.wire.machines import adding, ssh, stored
 from tests.support.forking import preloaded
 from tests.support.isolation import SYSTEM_PATH
 from tests.support.polling import until
@@ -175,7 +175,7 @@ def test_on_runs_any_other_command_there_but_not_for_an_agent(atlas, laptop):
     assert atlas.env["SOT_COMM_HOME"] in laptop("--on", "atlas", "info").stdout
     assert "no command 'it's'" in laptop("--on=atlas", "it's", code=2).stderr
     assert "only you" in laptop("--on", "atlas", "info", code=1, below=AS_AN_AGENT).stderr
-    assert cli.main(["--on"]) == 2
+    assert dispatch.main(["--on"]) == 2
 
 
 def test_hub_is_listed_until_it_is_removed_and_linked_laptops_are_named(monkeypatch):

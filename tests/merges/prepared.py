@@ -13,11 +13,11 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui.base.git.ref_storage import has_ref_files
 from sot_tui.comm.home import ensure_comm_home, get_current_comm_home
-from sot_tui.work import project, worktrees
-from sot_tui.work.merges import hooks, landing, plan as plans, planning
-from sot_tui.work.merges.context import MergeContext, MergeStoppedError
+from sot_tui.git import project, worktrees
+from sot_tui.git.branches.ref_storage import has_ref_files
+from sot_tui.git.merges import hooks, landing, plan as plans, planning
+from sot_tui.git.merges.context import MergeContext, MergeStoppedError
 from tests.support.fake_system import JumpingClock
 
 MARKERS = "<<<<<<< HEAD\none\n=======\ntwo\n>>>>>>> main\n"

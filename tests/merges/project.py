@@ -5,11 +5,11 @@ import os
 import shutil
 
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.work import new_worktree
-from sot_tui.work.merges import landing
-from sot_tui.work.merges.context import MergeContext
-from sot_tui.work.merges.plan import MergeOptions
-from sot_tui.work.merges.planning import plan_merge
+from sot_tui.git import new_worktree
+from sot_tui.git.merges import landing
+from sot_tui.git.merges.context import MergeContext
+from sot_tui.git.merges.plan import MergeOptions
+from sot_tui.git.merges.planning import plan_merge
 from tests.support.approvals import approve_commands
 from tests.support.screens.real_engine import put_entries
 from tests.worktrees.e2e.test_worktrees import Repository

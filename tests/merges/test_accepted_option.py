@@ -2,7 +2,7 @@
 
 import pytest
 
-from sot_tui.work import changes
+from sot_tui.git import changes
 from tests.merges.decisions.people import User, list_files, read_phases, start_chain
 from tests.planned.night import Night
 from tests.planned.short_waits import NO_PLUGIN

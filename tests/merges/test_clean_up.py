@@ -10,12 +10,12 @@ from sot_tui.base.clock import format_timestamp
 from sot_tui.base.errors import RefusedError
 from sot_tui.comm import registry
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.work import git, remove_worktree, worktrees
-from sot_tui.work.decisions import recording
-from sot_tui.work.merges import cleanup, steps
-from sot_tui.work.merges.cleanup import find_reason_to_keep_worktree
-from sot_tui.work.merges.plan import MergeOptions
-from sot_tui.work.remove_worktree import NO_CONSENT, RemovalConsent
+from sot_tui.git import git, remove_worktree, worktrees
+from sot_tui.git.decisions import recording
+from sot_tui.git.merges import cleanup, steps
+from sot_tui.git.merges.cleanup import find_reason_to_keep_worktree
+from sot_tui.git.merges.plan import MergeOptions
+from sot_tui.git.remove_worktree import NO_CONSENT, RemovalConsent
 from tests.merges.prepared import build_task, raising, with_commits
 from tests.support.screens.real_engine import put_entries
 

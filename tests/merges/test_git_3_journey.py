@@ -5,9 +5,9 @@ import shutil
 
 import pytest
 
-from sot_tui.base.git.task_records import Outcome
-from sot_tui.work import side_folders
-from sot_tui.work.outcomes.judging import read_current_records
+from sot_tui.git import side_folders
+from sot_tui.git.outcomes.judging import read_current_records
+from sot_tui.git.outcomes.task_records import Outcome
 from tests.planned.night import Night, git
 from tests.support import git_3
 from tests.support.polling import until

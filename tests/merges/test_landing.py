@@ -10,14 +10,14 @@ import pytest
 
 from sot_tui.agents.occupant import AgentOrShellInFolder
 from sot_tui.comm.home import get_current_comm_home
+from sot_tui.git import changes, new_worktree
+from sot_tui.git.conflict_forecast import ConflictForecaster
+from sot_tui.git.merges import landing, passed_trees, planning
+from sot_tui.git.merges.context import MergeFailureReason
+from sot_tui.git.merges.plan import MergeOptions
+from sot_tui.git.merges.planning import plan_merge
 from sot_tui.history.merge_status import MERGED, NOT_MERGED, BranchMergeHistory
 from sot_tui.history.recorded_status import RecordedTurns
-from sot_tui.work import changes, new_worktree
-from sot_tui.work.conflict_forecast import ConflictForecaster
-from sot_tui.work.merges import landing, passed_trees, planning
-from sot_tui.work.merges.context import MergeFailureReason
-from sot_tui.work.merges.plan import MergeOptions
-from sot_tui.work.merges.planning import plan_merge
 from tests.merges import queue_driver
 from tests.merges.project import land_in_process, plan_task
 from tests.support.programs import skip_for_missing

@@ -5,15 +5,15 @@ from dataclasses import replace
 
 import pytest
 
-from sot_tui.base.git.check import CheckState
-from sot_tui.base.git.decisions import Decision
-from sot_tui.base.git.landing import LandingForecast
 from sot_tui.engine.client import MergePreviews, PreviewMerges, QueueMerges
 from sot_tui.engine.merges import undone_tasks
 from sot_tui.fleet import labels
 from sot_tui.fleet.lifecycle.records import StartedTask
 from sot_tui.fleet.merges import MergeQueueEntry, MergeState
 from sot_tui.fleet.queries.branch_titles import omit_own_title, replace_branches
+from sot_tui.git.checks.check import CheckState
+from sot_tui.git.decisions.decisions import Decision
+from sot_tui.git.merges.pending.expectation import LandingForecast
 from sot_tui.screens.dialogs import yes_no
 from sot_tui.screens.merges.plan_dialog import MergeDialog
 from sot_tui.screens.merges.progress_text import format_merge_queue_status

@@ -5,13 +5,13 @@ import fcntl
 import pytest
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.git.check import PassEvidence
-from sot_tui.work.branches import stacked
-from sot_tui.work.conflicts.mechanical import LockConflict
-from sot_tui.work.merges import landing, passed_trees, records, uncommitted
-from sot_tui.work.merges.build import BuiltMergeCommit
-from sot_tui.work.merges.context import MergeFailureReason, MergeStoppedError
-from sot_tui.work.timed_process import GitReader
+from sot_tui.git.branches import stacked
+from sot_tui.git.checks.check import PassEvidence
+from sot_tui.git.conflicts.mechanical import LockConflict
+from sot_tui.git.merges import landing, passed_trees, records, uncommitted
+from sot_tui.git.merges.build import BuiltMergeCommit
+from sot_tui.git.merges.context import MergeFailureReason, MergeStoppedError
+from sot_tui.git.timed_process import GitReader
 from tests.merges.prepared import MARKERS, build_task, raising, with_commits
 
 pytestmark = pytest.mark.guard

@@ -5,9 +5,9 @@ from types import SimpleNamespace
 import pytest
 
 from sot_tui.agents.occupant import AgentOrShellInFolder
-from sot_tui.work.merges import fast_forward, plan as plans, planning, steps, uncommitted
-from sot_tui.work.merges.context import MergeFailureReason
-from sot_tui.work.merges.workbench import Workbench
+from sot_tui.git.merges import fast_forward, plan as plans, planning, steps, uncommitted
+from sot_tui.git.merges.context import MergeFailureReason
+from sot_tui.git.merges.workbench import Workbench
 from tests.merges.prepared import catch_stop
 
 pytestmark = pytest.mark.guard

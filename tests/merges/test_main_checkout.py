@@ -11,13 +11,13 @@ from sot_tui.base.disk import Disk
 from sot_tui.base.task_text import make_commit_subject
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.fleet.labels import list_current_topics
+from sot_tui.git import earlier_changes
+from sot_tui.git.left_out_files import LeftOutFiles
+from sot_tui.git.merges import landing, moving, records
+from sot_tui.git.merges.context import MergeFailureReason
+from sot_tui.git.merges.plan import MergeOptions
+from sot_tui.git.merges.planning import plan_merge
 from sot_tui.screens.merges import opening
-from sot_tui.work import earlier_changes
-from sot_tui.work.left_out_files import LeftOutFiles
-from sot_tui.work.merges import landing, moving, records
-from sot_tui.work.merges.context import MergeFailureReason
-from sot_tui.work.merges.plan import MergeOptions
-from sot_tui.work.merges.planning import plan_merge
 from tests.merges.prepared import MARKERS, build_task, catch_stop
 from tests.merges.project import land_in_process
 from tests.support.screens.real_engine import joined_dashboard, put_entries

@@ -3,8 +3,8 @@
 import pytest
 
 from sot_tui.base.process_proof import SystemProcessInfo
+from sot_tui.git import new_worktree
 from sot_tui.screens.merges.opening import open_merge_dialog
-from sot_tui.work import new_worktree
 from tests.merges.project import LONG_AGO
 from tests.support.machine import AgentInRow
 from tests.support.polling import until

@@ -5,16 +5,16 @@ from types import SimpleNamespace
 import pytest
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.git.check import CheckState, WorkCheck
-from sot_tui.base.git.landing import LandingForecast
-from sot_tui.caller.spawning import TerminalCommandFailure
+from sot_tui.cli.commands.worktree import merge, merge_fleet, merge_selection, merge_undo
+from sot_tui.client.machines.ssh import TERMINAL_VARIABLE
 from sot_tui.comm import registry
 from sot_tui.fleet.values.engine import ServiceFailure
-from sot_tui.verbs.worktree import merge, merge_fleet, merge_selection, merge_undo
-from sot_tui.wire.machines.ssh import TERMINAL_VARIABLE
-from sot_tui.work.merges import landing, planning, records, undo
-from sot_tui.work.merges.context import MergeResult
-from sot_tui.work.working_copy import approval
+from sot_tui.git.checks.check import CheckState, WorkCheck
+from sot_tui.git.merges import landing, planning, records, undo
+from sot_tui.git.merges.context import MergeResult
+from sot_tui.git.merges.pending.expectation import LandingForecast
+from sot_tui.git.working_copy import approval
+from sot_tui.spawn.spawning import TerminalCommandFailure
 from tests.merges.prepared import raising
 from tests.support.screens.fleets import agents, entry, fleet
 from tests.worktrees.linked import typing

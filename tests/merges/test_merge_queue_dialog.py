@@ -4,7 +4,7 @@ import pytest
 
 from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.fleet.merges import MergeQueueEntry, MergeState
-from sot_tui.work import changes
+from sot_tui.git import changes
 from tests.support.screens.mail_fixtures import read_inbox
 from tests.support.screens.merge_scene import MergeScene
 from tests.support.screens.merging import plan_together

@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 
-from sot_tui.work import git
+from sot_tui.git import git
 from tests.merges.project import LONG_AGO
 from tests.support.screens.mail_fixtures import read_inbox
 

@@ -10,12 +10,12 @@ from sot_tui.agents.occupant import AgentOrShellInFolder
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.work.merges import fast_forward, locking, moving, records, target, uncommitted
-from sot_tui.work.merges.build import BuiltMergeCommit
-from sot_tui.work.merges.context import MergeFailureReason
-from sot_tui.work.merges.inspection import ABSENT_MODE, ChangedPath
-from sot_tui.work.merges.plan import MergeOptions
-from sot_tui.work.merges.planning import plan_merge
+from sot_tui.git.merges import fast_forward, locking, moving, records, target, uncommitted
+from sot_tui.git.merges.build import BuiltMergeCommit
+from sot_tui.git.merges.context import MergeFailureReason
+from sot_tui.git.merges.inspection import ABSENT_MODE, ChangedPath
+from sot_tui.git.merges.plan import MergeOptions
+from sot_tui.git.merges.planning import plan_merge
 from tests.merges.prepared import catch_stop
 
 pytestmark = pytest.mark.guard

@@ -9,8 +9,8 @@ import zipfile
 
 import pytest
 
-from sot_tui.work.project_environment import strip_other_project_variables
-from sot_tui.work.working_copy.isolation import predict_refusal
+from sot_tui.git.project_environment import strip_other_project_variables
+from sot_tui.git.working_copy.isolation import predict_refusal
 from tests.support.machine import AgentInRow
 from tests.support.sweeps import sweep
 

@@ -11,7 +11,7 @@ from sot_tui.base.disk import Disk
 from sot_tui.base.json_values import encode_value
 from sot_tui.fleet.lifecycle.merge_file import open_merge_file
 from sot_tui.fleet.merges import MergeQueueEntry
-from sot_tui.work.branches.landed import SQUASH_TRAILER
+from sot_tui.git.branches.landed import SQUASH_TRAILER
 from tests.commands.person import Person
 from tests.compat.packed_home import wait_for_phases
 from tests.merges.queue_driver import build_requests, wait_for_batch

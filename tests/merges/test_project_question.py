@@ -6,8 +6,8 @@ import shlex
 import pytest
 
 from sot_tui.base.task_text import make_commit_subject, make_worktree_name
-from sot_tui.work.working_copy import question, setup_command
-from sot_tui.work.working_copy.values import ProjectRecipe
+from sot_tui.git.working_copy import question, setup_command
+from sot_tui.git.working_copy.values import ProjectRecipe
 from tests.support.machine import AgentInRow
 from tests.support.screens.real_engine import joined_dashboard
 

@@ -15,10 +15,10 @@ from dataclasses import dataclass, field
 import pytest
 
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.work import checkout, new_worktree
-from sot_tui.work.branches import stacked
-from sot_tui.work.merges import landing, order, plan as plans, planning, uncommitted
-from sot_tui.work.merges.context import MergeContext, MergeFailureReason, MergeStage
+from sot_tui.git import checkout, new_worktree
+from sot_tui.git.branches import stacked
+from sot_tui.git.merges import landing, order, plan as plans, planning, uncommitted
+from sot_tui.git.merges.context import MergeContext, MergeFailureReason, MergeStage
 
 STEPS = {"commit": 6, "leave": 2, "amend": 2, "revert": 3, "drop": 2, "stack": 3, "catch_up": 3, "land": 6}
 REWRITES = ("amend_main", "rebase_main", "reset_main")

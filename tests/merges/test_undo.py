@@ -9,10 +9,10 @@ import pytest
 
 from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.work import checkout, ignored_files, new_worktree, remove_worktree, worktrees
-from sot_tui.work.branches import base_branch, stacked
-from sot_tui.work.merges import fast_forward, records, uncommitted, undo
-from sot_tui.work.working_copy import setup_command
+from sot_tui.git import checkout, ignored_files, new_worktree, remove_worktree, worktrees
+from sot_tui.git.branches import base_branch, stacked
+from sot_tui.git.merges import fast_forward, records, uncommitted, undo
+from sot_tui.git.working_copy import setup_command
 from tests.merges.prepared import build_task, raising
 from tests.merges.project import LONG_AGO, land_in_process, plan_task
 from tests.support.git_3 import needs_ref_files

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from sot_tui.base import paths
-from sot_tui.work.working_copy import ports
+from sot_tui.git.working_copy import ports
 from tests.merges.project import LONG_AGO
 
 pytestmark = pytest.mark.e2e

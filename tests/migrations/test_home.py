@@ -8,18 +8,18 @@ from pathlib import Path
 import pytest
 
 from sot_tui.base import machine_name, paths
-from sot_tui.base.git.decision_file import read_decisions
 from sot_tui.base.text import short_hash
+from sot_tui.client import daemon_lock
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.terminals.row import Row
 from sot_tui.engine.terminals.store import TerminalRecordStore
 from sot_tui.fleet import queue_file
+from sot_tui.git import changes, side_folders
+from sot_tui.git.confinement import marks
+from sot_tui.git.decisions.decision_file import read_decisions
+from sot_tui.git.git import read_output
 from sot_tui.migrations.home import start
 from sot_tui.migrations.home.steps import STEPS
-from sot_tui.wire import daemon_lock
-from sot_tui.work import changes, side_folders
-from sot_tui.work.confinement import marks
-from sot_tui.work.git import read_output
 from tests.support.e2e.cli_sandbox import CliSandbox
 
 WAITING = {"id": "p", "text": "go", "when": {"kind": "at", "at": 1.0}}

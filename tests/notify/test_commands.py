@@ -9,11 +9,11 @@ from unittest.mock import Mock
 import pytest
 
 from sot_tui.base.errors import RefusedError
+from sot_tui.cli.commands import notify, notifyd
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.notify import sender, settings, socket_lines
 from sot_tui.notify.decision_log import PushSendResult
 from sot_tui.notify.phone import listener, switch
-from sot_tui.verbs import notify, notifyd
 from tests.support.in_process_commands import engine, run
 
 __all__ = ["engine", "run"]

@@ -14,13 +14,13 @@ from typing import TYPE_CHECKING, cast
 
 import pytest
 
+from sot_tui.cli.commands import notifyd
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.notify import decision_log, delivery, quiet
 from sot_tui.notify.decide import BLOCKED, DONE, INFO, PushNotification
 from sot_tui.notify.decision_log import PushSendResult
 from sot_tui.notify.quiet import QuietHours
 from sot_tui.notify.socket_lines import NotifyRequestFrame
-from sot_tui.verbs import notifyd
 from tests.notify.notifyd_process import ACCEPTED, Notifyd
 from tests.notify.sample_events import PERMISSION_REQUEST, PI_TURN, STOP, fields, line
 from tests.notify.stand_ins import home

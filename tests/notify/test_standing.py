@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from sot_tui import cli
+from sot_tui.cli import dispatch
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.notify import (
     decision_feed,
@@ -41,7 +41,7 @@ def ran(*words: str, **more: str) -> str:
         ours = os.dup(1)
         try:
             os.dup2(out.fileno(), 1)
-            cli.main(list(words))
+            dispatch.main(list(words))
         finally:
             os.dup2(ours, 1)
             os.close(ours)

@@ -3,12 +3,12 @@
 import os
 import time
 
-from sot_tui.base.git.known_repositories import remember_repository
-from sot_tui.base.git.task_records import read_task_records
 from sot_tui.engine.history.past_tasks import list_past_tasks
 from sot_tui.engine.planned.earlier import EarlierTasks
 from sot_tui.fleet.values.fleet import Fleet
-from sot_tui.work.outcomes import judging, recording
+from sot_tui.git.outcomes import judging, recording
+from sot_tui.git.outcomes.known_repositories import remember_repository
+from sot_tui.git.outcomes.task_records import read_task_records
 from tests.merges.decisions.people import start_task
 
 

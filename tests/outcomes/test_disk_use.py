@@ -8,10 +8,10 @@ import pexpect
 import pytest
 
 from sot_tui.base import paths
+from sot_tui.git import side_folders
+from sot_tui.git.merges import locking
 from sot_tui.history import index
 from sot_tui.setup import disk_use
-from sot_tui.work import side_folders
-from sot_tui.work.merges import locking
 from tests.outcomes.history import finish_task, get_common
 from tests.support.e2e.cli_sandbox import COMMAND
 

@@ -4,7 +4,7 @@ import shutil
 
 import pytest
 
-from sot_tui.work.outcomes import recording
+from sot_tui.git.outcomes import recording
 from tests.merges.project import files_in
 from tests.outcomes.history import end_turn, finish_task, list_turn_refs, plan_task, read_plan, read_week
 from tests.support.sweeps import sweep

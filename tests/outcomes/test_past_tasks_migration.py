@@ -9,16 +9,16 @@ from pathlib import Path
 import pytest
 
 from sot_tui.base import paths
-from sot_tui.base.git import repository_format
-from sot_tui.base.git.task_records import get_records_path
 from sot_tui.base.machine_name import machine_name_file_path
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.fleet.planned.task_file import RUNNING, StoredTask, TaskFileContents, write_task_file
+from sot_tui.git.awaited import AwaitedWorkReader
+from sot_tui.git.outcomes import repository_format
+from sot_tui.git.outcomes.task_records import get_records_path
 from sot_tui.migrations import unrecorded_tasks
 from sot_tui.migrations.home.start import migrate_for_engine
 from sot_tui.migrations.repository.start import migrate_repositories
 from sot_tui.migrations.repository.steps import STEPS
-from sot_tui.work.awaited import AwaitedWorkReader
 from tests.outcomes.history import get_common, list_turn_refs, read_plan, read_week
 from tests.planned.stand_ins import make_task
 

@@ -10,16 +10,16 @@ from pathlib import Path
 import pytest
 
 from sot_tui.base.errors import UnreadableError
-from sot_tui.base.git.ref_storage import has_ref_files
-from sot_tui.base.git.task_records import get_records_path, read_task_records
 from sot_tui.engine.history.past_tasks import list_past_tasks
 from sot_tui.engine.planned.earlier import EarlierTasks
 from sot_tui.engine.planned.lists.reading import ReadTask
 from sot_tui.fleet.values.fleet import Fleet
+from sot_tui.git.branches.ref_storage import has_ref_files
+from sot_tui.git.merges import moving
+from sot_tui.git.outcomes import recording
+from sot_tui.git.outcomes.task_records import get_records_path, read_task_records
 from sot_tui.history.merge_status import NOT_COMMITTED
 from sot_tui.history.recorded_status import RecordedTurns
-from sot_tui.work.merges import moving
-from sot_tui.work.outcomes import recording
 from tests.merges.decisions.people import start_task
 from tests.merges.project import land_in_process, plan_task as plan_landing
 from tests.outcomes.history import (

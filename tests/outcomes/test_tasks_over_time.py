@@ -8,13 +8,13 @@ import time
 import pytest
 
 from sot_tui.base import paths
-from sot_tui.base.git.known_repositories import remember_repository
+from sot_tui.git import side_folders
+from sot_tui.git.changes import read_git_snapshot
+from sot_tui.git.outcomes.known_repositories import remember_repository
+from sot_tui.git.reviews.store import ReviewStore
+from sot_tui.git.reviews.values import ReviewComment
+from sot_tui.git.working_copy import approval
 from sot_tui.screens.answers.guards import PAUSE_SECS
-from sot_tui.work import side_folders
-from sot_tui.work.changes import read_git_snapshot
-from sot_tui.work.reviews.store import ReviewStore
-from sot_tui.work.reviews.values import ReviewComment
-from sot_tui.work.working_copy import approval
 from tests.compat.packed_home import read_fleet_field
 from tests.planned.night import GATE, git
 from tests.support.forking import preloaded

@@ -8,8 +8,8 @@ from functools import partial
 from pathlib import Path
 
 from sot_tui.base import paths
-from sot_tui.work.working_copy import question
-from sot_tui.work.working_copy.values import ProjectRecipe
+from sot_tui.git.working_copy import question
+from sot_tui.git.working_copy.values import ProjectRecipe
 from tests.checks.test_tries import AGENT
 from tests.support.polling import until
 from tests.support.programs import build_shebang

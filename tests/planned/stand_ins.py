@@ -10,7 +10,6 @@ import pytest
 from sot_tui.agents.report import DONE, ERROR, REPORT, StatusReport
 from sot_tui.agents.sessions.session import Session
 from sot_tui.agents.sessions.usage import SessionUsage
-from sot_tui.base.git.check import CheckState, WorkCheck
 from sot_tui.engine.client import CommandOutcome, SendPromptResult
 from sot_tui.engine.commands import CommandContext
 from sot_tui.engine.planned.store import TaskStore
@@ -26,7 +25,8 @@ from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values.fleet import Fleet
 from sot_tui.fleet.values.prompts import PromptQueue, QueuedPrompt
 from sot_tui.fleet.values.terminals import RowSnapshot
-from sot_tui.work.merges import records
+from sot_tui.git.checks.check import CheckState, WorkCheck
+from sot_tui.git.merges import records
 from tests.support.definitions import KnowsBuiltInAgents
 from tests.support.fake_system import EPOCH as NOW
 from tests.support.simulated_engine import simulate

@@ -9,8 +9,8 @@ import pytest
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.errors import UnreadableError
 from sot_tui.comm.home import CommHome, get_current_comm_home
-from sot_tui.work import awaited
-from sot_tui.work.awaited import AwaitedWork, AwaitedWorkReader
+from sot_tui.git import awaited
+from sot_tui.git.awaited import AwaitedWork, AwaitedWorkReader
 from tests.planned.stand_ins import NOW, commit, git, make_repository, record_merge
 from tests.support.fake_system import JumpingClock
 

@@ -11,8 +11,8 @@ from sot_tui.base import processes
 from sot_tui.engine.planned import judge, missing_programs, places, resting
 from sot_tui.engine.terminals.environment import planned_environment
 from sot_tui.fleet.planned import task_file
-from sot_tui.work.working_copy import question
-from sot_tui.work.working_copy.values import ProjectRecipe
+from sot_tui.git.working_copy import question
+from sot_tui.git.working_copy.values import ProjectRecipe
 from tests.planned.night import GATE, Night
 from tests.planned.short_waits import SHORT_WAITS
 from tests.support.forking import preloaded

@@ -9,7 +9,7 @@ import pytest
 
 from sot_tui.base import paths
 from sot_tui.engine.planned import judge, places
-from sot_tui.work import awaited
+from sot_tui.git import awaited
 from tests.planned.night import GATE, git
 from tests.planned.short_waits import SHORT_WAITS
 from tests.support.forking import preloaded

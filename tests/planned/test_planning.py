@@ -23,10 +23,10 @@ from sot_tui.fleet.planned.guards import UsualWay
 from sot_tui.fleet.planned.task_list import ListedTask, TaskList
 from sot_tui.fleet.values.engine import ServiceFailure
 from sot_tui.fleet.values.registry import RegistryReadResult, RegistryReadStatus
+from sot_tui.git.shell.agent_call import AgentCall
+from sot_tui.git.shell.variables import ShellVariables
+from sot_tui.git.working_copy.values import ProjectQuestion, ProjectRecipe
 from sot_tui.setup import services
-from sot_tui.work.shell.agent_call import AgentCall
-from sot_tui.work.shell.variables import ShellVariables
-from sot_tui.work.working_copy.values import ProjectQuestion, ProjectRecipe
 from tests.planned.stand_ins import (
     NOW,
     engine,

@@ -9,8 +9,8 @@ import pytest
 
 from sot_tui.base import processes
 from sot_tui.engine.system.priority import find_agents_own_processes
-from sot_tui.work import priority
-from sot_tui.work.priority import NICENESS
+from sot_tui.git import priority
+from sot_tui.git.priority import NICENESS
 from tests.support.polling import until
 
 pytestmark = pytest.mark.slow

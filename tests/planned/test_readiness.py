@@ -3,15 +3,15 @@
 import pytest
 
 from sot_tui.agents.report import BLOCKED, ERROR, IDLE, SETTING_UP, WORKING
-from sot_tui.base.git.check import (
-    CheckState,
-    TurnEnd,
-)
 from sot_tui.fleet.planned import readiness
 from sot_tui.fleet.planned.conditions import AFTER, MERGED, NEXT_TURN, StartCondition
 from sot_tui.fleet.planned.followers import judge_follower
 from sot_tui.fleet.usage import UsagePlan
 from sot_tui.fleet.values.prompts import Continuation, PromptQueue, QueuedPrompt
+from sot_tui.git.checks.check import (
+    CheckState,
+    TurnEnd,
+)
 from tests.planned.stand_ins import (
     AGENT,
     CHECKING,

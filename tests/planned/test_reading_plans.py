@@ -15,7 +15,7 @@ from sot_tui.fleet.planned.conditions import format_condition, parse_condition
 from sot_tui.fleet.planned.values import PlannedTask
 from sot_tui.fleet.values.fleet import Fleet
 from sot_tui.fleet.values.terminals import RowSnapshot
-from sot_tui.work.shell.agent_call import AgentCall
+from sot_tui.git.shell.agent_call import AgentCall
 
 
 def evening():

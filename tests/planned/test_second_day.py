@@ -8,12 +8,12 @@ from pathlib import Path
 
 import pytest
 
+from sot_tui.cli.shared.planned.plan_text import print_plan
 from sot_tui.engine.client import PlanTasks
 from sot_tui.fleet.planned.task_list import TaskList
 from sot_tui.fleet.planned.warnings.lists import RESEMBLES
 from sot_tui.screens.answers.guards import PAUSE_SECS
 from sot_tui.screens.planned.plan_dialog import PlanDialog
-from sot_tui.verbs.shared.planned.plan_text import print_plan
 from tests.planned.night import git
 from tests.planned.short_waits import NO_PLUGIN
 from tests.planned.stand_ins import engine

@@ -8,7 +8,6 @@ import pytest
 from sot_tui.agents.sandboxes.claude import ClaudeSandbox
 from sot_tui.agents.sandboxes.codex import CodexSandbox
 from sot_tui.base.errors import RefusedError
-from sot_tui.caller import start_defaults
 from sot_tui.engine.client import PlanTasks
 from sot_tui.engine.planned import agent_choice
 from sot_tui.engine.planned.scheduler import TaskScheduler
@@ -21,6 +20,7 @@ from sot_tui.fleet.planned.warnings.agents import MODE
 from sot_tui.fleet.planned.warnings.machine import MACHINE
 from sot_tui.fleet.planned.warnings.values import PlanWarning
 from sot_tui.screens.planned.plan_dialog import PlanDialog
+from sot_tui.spawn import start_defaults
 from tests.planned.stand_ins import NOW, at_limit, engine, make_fleet, make_task
 from tests.planned.test_planning import plan, shop
 from tests.planned.test_task_dialogs import PLAN, REQUEST, make_scene

@@ -8,7 +8,9 @@ import pytest
 from sot_tui.base import options
 from sot_tui.base.errors import RefusedError, SotError, UsageError
 from sot_tui.base.json_values import encode_value
-from sot_tui.caller.spawning import SpawnRequest
+from sot_tui.cli.commands import despawn, spawn
+from sot_tui.cli.shared import engine_start
+from sot_tui.cli.shared.planned import command as planning, question as asking
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.client import TaskPlan
 from sot_tui.fleet.planned import task_file
@@ -17,11 +19,9 @@ from sot_tui.fleet.planned.task_list import ListLine, ListReport, TaskList
 from sot_tui.fleet.planned.warnings.agents import TRUST
 from sot_tui.fleet.planned.warnings.lists import NESTING
 from sot_tui.fleet.planned.warnings.values import PlanWarning
+from sot_tui.git.working_copy.values import ProjectQuestion, ProjectRecipe
 from sot_tui.setup import services
-from sot_tui.verbs import despawn, spawn
-from sot_tui.verbs.shared import engine_start
-from sot_tui.verbs.shared.planned import command as planning, question as asking
-from sot_tui.work.working_copy.values import ProjectQuestion, ProjectRecipe
+from sot_tui.spawn.spawning import SpawnRequest
 from tests.planned.stand_ins import make_task
 from tests.support.in_process_commands import engine, run
 

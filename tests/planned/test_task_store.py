@@ -7,12 +7,12 @@ from pathlib import Path
 import pytest
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.git.check import CheckState
 from sot_tui.engine.client import CancelTask, ChangeTask, CommandOutcome, EnterTask
 from sot_tui.engine.planned.store import TaskStore
 from sot_tui.fleet.planned import task_file
 from sot_tui.fleet.planned.conditions import AT, StartCondition
 from sot_tui.fleet.planned.task_file import FAILED, RUNNING, STARTING, WAITING, StoredTask
+from sot_tui.git.checks.check import CheckState
 from tests.planned.stand_ins import AGENT, NOW, ROW, engine, make_task
 from tests.support.simulated_engine import settle
 

@@ -7,15 +7,15 @@ import pytest
 
 from sot_tui.agents.report import BLOCKED, WORKING, BackgroundTask
 from sot_tui.agents.transcripts.summaries.endings import quote_ending
-from sot_tui.base.git.check import CheckState, TurnEnd, WorkDoubts
 from sot_tui.fleet.checks import morning
 from sot_tui.fleet.checks.turn_end import read_turn_end
 from sot_tui.fleet.lifecycle.status import list_passed_tasks
 from sot_tui.fleet.planned.conditions import AFTER, StartCondition
 from sot_tui.fleet.planned.followers import judge_follower
 from sot_tui.fleet.roster import get_roster
-from sot_tui.work.checks.lost_tests import find_lost_tests
-from sot_tui.work.checks.stray_files import list_main_checkout_changes
+from sot_tui.git.checks.check import CheckState, TurnEnd, WorkDoubts
+from sot_tui.git.checks.lost_tests import find_lost_tests
+from sot_tui.git.checks.stray_files import list_main_checkout_changes
 from tests.planned.night import git
 from tests.support.screens.fleets import NOW
 from tests.support.screens.night import Night

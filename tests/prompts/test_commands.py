@@ -7,20 +7,21 @@ from unittest.mock import Mock
 import pytest
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.caller import operators, replying, routes
+from sot_tui.cli.commands import send
+from sot_tui.cli.commands.questions import wait
+from sot_tui.cli.commands.worktree import asking
+from sot_tui.cli.shared import agent_lookup, attaching
+from sot_tui.client import replying, routes
 from sot_tui.comm import questions, registry
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.fleet import notice_policy
 from sot_tui.fleet.planned import task_file
 from sot_tui.fleet.queries import turn_progress
 from sot_tui.fleet.status import reviews
-from sot_tui.verbs import send
-from sot_tui.verbs.questions import wait
-from sot_tui.verbs.shared import agent_lookup, attaching
-from sot_tui.verbs.worktree import asking
-from sot_tui.work.merges.context import MergeResult
-from sot_tui.work.reviews.store import ReviewStore
-from sot_tui.work.reviews.values import ReviewComment
+from sot_tui.git.merges.context import MergeResult
+from sot_tui.git.reviews.store import ReviewStore
+from sot_tui.git.reviews.values import ReviewComment
+from sot_tui.identity import operators
 from tests.support.fake_system import JumpingClock
 from tests.support.in_process_commands import engine, need, run
 
@@ -205,7 +206,7 @@ def test_review_prints_findings_harmlessly_and_stops_waiting_if_none_can_come(ru
     def review(*states):
         stored = [{str(run.project): reviews.AgentReview(state=state)} for state in states]
         monkeypatch.setattr(
-            "sot_tui.verbs.worktree.review.reviews",
+            "sot_tui.cli.commands.worktree.review.reviews",
             Mock(wraps=reviews, DONE=reviews.DONE, RUNNING=reviews.RUNNING, **{"read_reviews.side_effect": stored}),
         )
         return run("review", "@peer")

@@ -10,7 +10,7 @@ from contextlib import ExitStack, closing, suppress
 
 import pytest
 
-from sot_tui.wire import hook_to_engine
+from sot_tui.client import hook_to_engine
 from tests.answers.scripted_claude import ScriptedProcess, answer_socket_path
 from tests.prompts.conftest import PluginSession, read_stored_prompts
 from tests.protocol.identity.test_person import asks, control

@@ -20,7 +20,7 @@ from pathlib import Path
 import pytest
 
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.pulls.cache import PullRequestCache
+from sot_tui.git.pulls.cache import PullRequestCache
 from tests.support.programs import require_program
 
 HOST = "github.localhost"

@@ -6,8 +6,8 @@ import subprocess
 
 import pytest
 
-from sot_tui.pulls.values import CombinedTask
-from sot_tui.work.pulls.combined import links, text
+from sot_tui.git.pulls.combined import links, text
+from sot_tui.git.pulls.values import CombinedTask
 from tests.merges.queue_driver import read_merges, restart_after_kill, wait_for_batch
 from tests.pulls.local_gitea import gitea
 from tests.pulls.local_github import git, let_a_minute_pass

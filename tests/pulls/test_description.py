@@ -6,8 +6,8 @@ from unittest.mock import Mock
 import pytest
 
 from sot_tui.agents.sessions.session import Session
-from sot_tui.work.pulls import description
-from sot_tui.work.pulls.push import CommitSummary
+from sot_tui.git.pulls import description
+from sot_tui.git.pulls.push import CommitSummary
 from tests.worktrees.conftest import shop
 
 __all__ = ["shop"]

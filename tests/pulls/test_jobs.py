@@ -9,7 +9,7 @@ import pytest
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine.client import MarkPullRequestFeedbackHandled, PullRequestJobProgress, RunPlannedPullRequestStep
 from sot_tui.engine.pulls import commands, polling
-from sot_tui.pulls.cache import PullRequestCache
+from sot_tui.git.pulls.cache import PullRequestCache
 from tests.reviews.service_scene import core, raise_disk_error
 from tests.support.simulated_engine import settle
 

@@ -3,11 +3,11 @@
 import pytest
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.pulls.values import DRAFT, MERGED, GitHubRepository
-from sot_tui.work import gh, git, timed_process
-from sot_tui.work.pulls import matching, plan as plans, push, remotes
-from sot_tui.work.pulls.plan import PullRequestStep as Step
-from sot_tui.work.pulls.remotes import GitRemote, RepositoryRemotes
+from sot_tui.git import gh, git, timed_process
+from sot_tui.git.pulls import matching, plan as plans, push, remotes
+from sot_tui.git.pulls.plan import PullRequestStep as Step
+from sot_tui.git.pulls.remotes import GitRemote, RepositoryRemotes
+from sot_tui.git.pulls.values import DRAFT, MERGED, GitHubRepository
 from tests.pulls.scripted_github import FORCED, PROJECT, PULL, PUSH, UPDATE, hub, local_plan, node
 from tests.worktrees.conftest import shop
 from tests.worktrees.linked import fail_git

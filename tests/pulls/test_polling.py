@@ -14,10 +14,10 @@ from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine import folder_changes
 from sot_tui.engine.pulls import polling
 from sot_tui.fleet.values.engine import EngineRole
-from sot_tui.pulls.cache import PullRequestCache
-from sot_tui.work import gh
-from sot_tui.work.changes import GitSnapshot
-from sot_tui.work.pulls import matching, remotes
+from sot_tui.git import gh
+from sot_tui.git.changes import GitSnapshot
+from sot_tui.git.pulls import matching, remotes
+from sot_tui.git.pulls.cache import PullRequestCache
 from tests.pulls.local_github import let_a_minute_pass
 from tests.pulls.scripted_github import CHECKOUT, PROJECT, hub
 from tests.reviews.service_scene import core

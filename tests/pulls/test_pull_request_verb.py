@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 
-from sot_tui.work.pulls import feedback
+from sot_tui.git.pulls import feedback
 from tests.planned.night import Night
 from tests.planned.short_waits import NO_PLUGIN
 from tests.pulls.local_github import job_log

@@ -8,9 +8,9 @@ import pytest
 from hypothesis import HealthCheck, Phase, example, given, settings, strategies as st
 
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.work.merges.context import MergeContext
-from sot_tui.work.pulls import steps, wording
-from sot_tui.work.pulls.plan import PUSHING_STEPS, plan_pull_request
+from sot_tui.git.merges.context import MergeContext
+from sot_tui.git.pulls import steps, wording
+from sot_tui.git.pulls.plan import PUSHING_STEPS, plan_pull_request
 from tests.pulls.local_github import PROJECT, USER, git
 from tests.support.examples import few_or_many
 

@@ -9,22 +9,22 @@ import pytest
 
 from sot_tui.base import options as command_line
 from sot_tui.base.errors import RefusedError
+from sot_tui.cli.commands.worktree import merge, pull_request
+from sot_tui.cli.commands.worktree.confirming import Confirmation
 from sot_tui.engine.client import RunPlannedPullRequestStep
 from sot_tui.engine.command_types.pulls import MAX_PLAN_LINES
 from sot_tui.engine.pulls import worker
-from sot_tui.pulls.cache import PullRequestCache
-from sot_tui.pulls.values import MERGED, PullRequestStatus
-from sot_tui.verbs.worktree import merge, pull_request
-from sot_tui.verbs.worktree.confirming import Confirmation
-from sot_tui.work import remove_worktree, worktrees
-from sot_tui.work.merges import cleanup, workbench
-from sot_tui.work.merges.context import MergeContext, MergeFailureReason, MergeStoppedError
-from sot_tui.work.project import ProjectSettings
-from sot_tui.work.pulls import plan as plans, push, steps, wording
-from sot_tui.work.pulls.description import PullRequestText
-from sot_tui.work.pulls.plan import PullRequestStep as Step
-from sot_tui.work.pulls.steps import PullRequestOptions
-from sot_tui.work.pulls.tracking import PullRequestTracker
+from sot_tui.git import remove_worktree, worktrees
+from sot_tui.git.merges import cleanup, workbench
+from sot_tui.git.merges.context import MergeContext, MergeFailureReason, MergeStoppedError
+from sot_tui.git.project import ProjectSettings
+from sot_tui.git.pulls import plan as plans, push, steps, wording
+from sot_tui.git.pulls.cache import PullRequestCache
+from sot_tui.git.pulls.description import PullRequestText
+from sot_tui.git.pulls.plan import PullRequestStep as Step
+from sot_tui.git.pulls.steps import PullRequestOptions
+from sot_tui.git.pulls.tracking import PullRequestTracker
+from sot_tui.git.pulls.values import MERGED, PullRequestStatus
 from tests.pulls.scripted_github import FORCED, MERGE, PULL, PUSH, UPDATE, hub, local_plan
 
 __all__ = ["hub"]

@@ -14,13 +14,12 @@ import pytest
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError
-from sot_tui.pulls import cache, status_text
-from sot_tui.pulls.cache import CachedRepositoryPullRequests, FolderPullRequestLink
-from sot_tui.pulls.values import APPROVED, DRAFT, MERGED, GitHubRepository, PullRequestStatus
-from sot_tui.work import checkout, checkout as checkouts, gh, git, timed_process
-from sot_tui.work.git import GitResult
-from sot_tui.work.pulls import query, remotes, tracking
-from sot_tui.work.pulls.tracking import PullRequestTracker
+from sot_tui.git import checkout, checkout as checkouts, gh, git, timed_process
+from sot_tui.git.git import GitResult
+from sot_tui.git.pulls import cache, query, remotes, status_text, tracking
+from sot_tui.git.pulls.cache import CachedRepositoryPullRequests, FolderPullRequestLink
+from sot_tui.git.pulls.tracking import PullRequestTracker
+from sot_tui.git.pulls.values import APPROVED, DRAFT, MERGED, GitHubRepository, PullRequestStatus
 from tests.pulls.local_github import HOST, ServerPull, let_a_minute_pass
 from tests.pulls.scripted_github import CHECKOUT, PROJECT, PULL, hub, node, tracker
 from tests.support.polling import until

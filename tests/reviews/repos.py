@@ -5,10 +5,10 @@ import subprocess
 from contextlib import asynccontextmanager
 from types import SimpleNamespace
 
-from sot_tui.work import diff
-from sot_tui.work.reviews.objects import ReviewDiffReader
-from sot_tui.work.reviews.store import ReviewStore
-from sot_tui.work.reviews.values import DiffRange, ReviewedVersion
+from sot_tui.git import diff
+from sot_tui.git.reviews.objects import ReviewDiffReader
+from sot_tui.git.reviews.store import ReviewStore
+from sot_tui.git.reviews.values import DiffRange, ReviewedVersion
 from tests.support.screens.real_engine import joined_dashboard, put_entries
 
 CODE = "".join(f"value_{number} = {number}\n" for number in range(1, 41))

@@ -4,7 +4,6 @@ from types import SimpleNamespace
 
 import pytest
 
-from sot_tui.base.git.status import ChangedFile
 from sot_tui.engine.client import (
     DiffResult,
     FileLinesResult,
@@ -14,10 +13,11 @@ from sot_tui.engine.client import (
     SavedCodeReview,
     SaveReviewComment,
 )
+from sot_tui.git.reviews.values import FileDiff, ReviewComment, ReviewDiff, ReviewedVersion
+from sot_tui.git.status import ChangedFile
 from sot_tui.screens.reviews import comments as comments_module, diff_view, loading
 from sot_tui.screens.reviews.comments import ReviewComments
 from sot_tui.screens.window_state import DashboardState
-from sot_tui.work.reviews.values import FileDiff, ReviewComment, ReviewDiff, ReviewedVersion
 from tests.support.screens.night import Night, find_folder
 from tests.support.simulated_engine import run_inline, settle
 

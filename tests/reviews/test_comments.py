@@ -12,11 +12,11 @@ from sot_tui.engine.client import (
     SendPrompt,
     SendPromptResult,
 )
+from sot_tui.git import diff
+from sot_tui.git.reviews import comments
+from sot_tui.git.reviews.values import ReviewComment
 from sot_tui.screens.reviews.comments import move_comments_with_their_lines
 from sot_tui.screens.reviews.loading import DiffLoader
-from sot_tui.work import diff
-from sot_tui.work.reviews import comments
-from sot_tui.work.reviews.values import ReviewComment
 from tests.reviews.review_scene import AGENT, FINDING, FOLDER, OWN, list_saved, review
 from tests.support.simulated_engine import settle
 

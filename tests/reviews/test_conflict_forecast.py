@@ -14,8 +14,8 @@ from sot_tui.engine.git import status
 from sot_tui.engine.service import Engine
 from sot_tui.fleet.values.fleet import Fleet
 from sot_tui.fleet.values.registry import RegistryEntry
-from sot_tui.work import changes
-from sot_tui.work.conflict_forecast import ConflictForecaster
+from sot_tui.git import changes
+from sot_tui.git.conflict_forecast import ConflictForecaster
 from tests.reviews.repos import CODE, commit, files_below, git, wait_for_texts, worktree
 from tests.support.polling import eventually
 from tests.support.screens.real_engine import HOST, joined_dashboard, put_entries

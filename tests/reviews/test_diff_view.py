@@ -6,8 +6,6 @@ from types import SimpleNamespace
 import pytest
 
 from sot_tui.base.errors import UnreadableError
-from sot_tui.base.git.check import Hunk
-from sot_tui.base.git.status import ChangedFile, GitStatus
 from sot_tui.engine.client import (
     DiffResult,
     FileLinesResult,
@@ -19,6 +17,10 @@ from sot_tui.engine.client import (
 )
 from sot_tui.fleet.status.reviews import FAILED, AgentReview
 from sot_tui.fleet.values.engine import EngineRole
+from sot_tui.git import diff
+from sot_tui.git.checks.check import Hunk
+from sot_tui.git.reviews.values import DiffRange, FileDiff
+from sot_tui.git.status import ChangedFile, GitStatus
 from sot_tui.screens.reviews.diff_view import DiffScreenRow, DiffView
 from sot_tui.screens.reviews.editor_command import build_open_in_editor_command
 from sot_tui.screens.reviews.file_list import ChangedFileList
@@ -26,8 +28,6 @@ from sot_tui.screens.reviews.findings import FindingTriage
 from sot_tui.screens.reviews.folding import DiffFolding
 from sot_tui.screens.reviews.loading import DiffLoader
 from sot_tui.screens.reviews.reloading import DiffReloader
-from sot_tui.work import diff
-from sot_tui.work.reviews.values import DiffRange, FileDiff
 from tests.reviews.review_scene import AGENT, FINDING, FOLDER, OWN, list_saved, make_diff, review
 from tests.support.simulated_engine import settle
 

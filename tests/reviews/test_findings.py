@@ -8,10 +8,10 @@ import pytest
 
 from sot_tui.agents.reviewers import REVIEWERS, rank_reviewers
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.git.status import ChangedFile
-from sot_tui.work.reviews import reviewer_run
-from sot_tui.work.reviews.store import ReviewStore, reviews_folder
-from sot_tui.work.reviews.values import FileDiff, ReviewComment
+from sot_tui.git.reviews import reviewer_run
+from sot_tui.git.reviews.store import ReviewStore, reviews_folder
+from sot_tui.git.reviews.values import FileDiff, ReviewComment
+from sot_tui.git.status import ChangedFile
 from tests.reviews.repos import CODE, commit, files_below, review_folder
 from tests.reviews.scripted_reviewer import finding
 

@@ -10,11 +10,11 @@ import time
 import pytest
 
 from sot_tui.base.errors import UnreadableError
-from sot_tui.base.git.status import NO_BASE, ChangedFile, GitStatus
-from sot_tui.work import changes, checkout, diff, earlier_changes, new_worktree, summary
-from sot_tui.work.changes import GitSnapshot
-from sot_tui.work.reviews.objects import ReviewDiffReader
-from sot_tui.work.reviews.values import DiffRange
+from sot_tui.git import changes, checkout, diff, earlier_changes, new_worktree, summary
+from sot_tui.git.changes import GitSnapshot
+from sot_tui.git.reviews.objects import ReviewDiffReader
+from sot_tui.git.reviews.values import DiffRange
+from sot_tui.git.status import NO_BASE, ChangedFile, GitStatus
 from tests.reviews.repos import CODE, commit, file_stats, files_below, git, repository, review_folder
 from tests.support.e2e.cli_sandbox import CliSandbox
 from tests.support.screens.real_engine import put_entries

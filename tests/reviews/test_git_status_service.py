@@ -8,12 +8,12 @@ from unittest.mock import Mock
 
 import pytest
 
-from sot_tui.base.git.status import ChangedFile
 from sot_tui.engine.checks.service import CheckService
 from sot_tui.engine.git import status
 from sot_tui.fleet.values.states import State
-from sot_tui.work import changes
-from sot_tui.work.changes import GitSnapshot
+from sot_tui.git import changes
+from sot_tui.git.changes import GitSnapshot
+from sot_tui.git.status import ChangedFile
 from tests.reviews.service_scene import core, folder
 from tests.support.simulated_engine import settle
 

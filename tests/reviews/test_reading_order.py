@@ -2,7 +2,7 @@
 
 import pytest
 
-from sot_tui.work import diff
+from sot_tui.git import diff
 from tests.reviews.repos import commit, git, repository, review_folder
 
 BODY = "".join(f"        step({number})\n" for number in range(8))

@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 
 from sot_tui.fleet.user_marks import UserPreferencesFile
+from sot_tui.git.reviews.comments import move_comment
+from sot_tui.git.reviews.values import ReviewComment
 from sot_tui.screens.list import accepted
-from sot_tui.work.reviews.comments import move_comment
-from sot_tui.work.reviews.values import ReviewComment
 from tests.reviews.repos import CODE, commit, open_review, wait_for_texts, worktree
 from tests.support.screens.real_engine import joined_dashboard, put_entries
 from tests.support.screens.transports import either_transport

@@ -9,7 +9,6 @@ from pathlib import Path
 import pytest
 
 from sot_tui.base import json_values, paths
-from sot_tui.base.git.check import Hunk, PassEvidence, UntestedSearch
 from sot_tui.comm import cursor
 from sot_tui.engine.client import (
     AcceptTask,
@@ -26,12 +25,13 @@ from sot_tui.engine.client import (
     SendPromptResult,
 )
 from sot_tui.fleet.status.reviews import DONE, AgentReview
+from sot_tui.git import diff
+from sot_tui.git.checks.check import Hunk, PassEvidence, UntestedSearch
 from sot_tui.screens.list import accepted
 from sot_tui.screens.reviews import availability, editor_command
 from sot_tui.screens.reviews.diff_view import DiffScreenRow
 from sot_tui.screens.reviews.review_pass import ReviewPass
 from sot_tui.screens.reviews.screen import ChangesScreen
-from sot_tui.work import diff
 from tests.reviews.repos import CODE, commit, open_review, wait_for_texts
 from tests.reviews.review_scene import AGENT, FINDING, FOLDER, OWN, list_saved, make_diff, make_scene
 from tests.support.screens.real_engine import joined_dashboard, put_entries

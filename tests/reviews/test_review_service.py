@@ -13,12 +13,12 @@ from sot_tui.engine.git import status
 from sot_tui.engine.mail.user_store import open_user_store
 from sot_tui.engine.reviews import commands, service as reviews
 from sot_tui.fleet.values.engine import EngineRole
-from sot_tui.work.changes import GitSnapshot
-from sot_tui.work.reviews.objects import ReviewDiffReader
-from sot_tui.work.reviews.store import ReviewStore
-from sot_tui.work.reviews.values import ReviewComment
-from sot_tui.work.working_copy import question
-from sot_tui.work.working_copy.values import ProjectQuestion, ProjectRecipe
+from sot_tui.git.changes import GitSnapshot
+from sot_tui.git.reviews.objects import ReviewDiffReader
+from sot_tui.git.reviews.store import ReviewStore
+from sot_tui.git.reviews.values import ReviewComment
+from sot_tui.git.working_copy import question
+from sot_tui.git.working_copy.values import ProjectQuestion, ProjectRecipe
 from tests.reviews.service_scene import core, folder, raise_disk_error, replace_worktree
 
 __all__ = ["core", "folder"]
@@ -69,7 +69,7 @@ async def test_project_answer_is_tried_only_when_saved_and_new(core, folder, mon
     recipe = ProjectRecipe(check="make test")
     monkeypatch.setattr(question, "read_question", lambda *_, **__: ProjectQuestion(folder, recipe, recipe))
     monkeypatch.setattr(question, "save_answer", lambda *_, **__: [])
-    monkeypatch.setattr("sot_tui.work.working_copy.isolation.predict_refusal", lambda *_: "")
+    monkeypatch.setattr("sot_tui.git.working_copy.isolation.predict_refusal", lambda *_: "")
 
     async def answer(place, given):
         return (await commands._answer_project_question(core.context, AnswerProjectQuestion(place, given))).succeeded

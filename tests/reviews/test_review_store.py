@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.work.reviews.objects import ReviewDiffReader
-from sot_tui.work.reviews.store import ReviewStore, list_reviews_of_removed_worktrees, reviews_folder
-from sot_tui.work.reviews.values import ReviewComment
+from sot_tui.git.reviews.objects import ReviewDiffReader
+from sot_tui.git.reviews.store import ReviewStore, list_reviews_of_removed_worktrees, reviews_folder
+from sot_tui.git.reviews.values import ReviewComment
 
 pytestmark = pytest.mark.guard
 

@@ -7,17 +7,17 @@ import pytest
 
 from sot_tui.base import json_values, paths
 from sot_tui.base.errors import RefusedError, UnreadableError
-from sot_tui.base.git.status import ChangedFile
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.client import LoadDrafts, LoadReview, ReadDiff, ReadFileLinesForDiff, SaveReviewComment
 from sot_tui.engine.mail.user_store import open_user_store
 from sot_tui.engine.service import Engine
-from sot_tui.work import diff
-from sot_tui.work.changes import GitSnapshot
-from sot_tui.work.reviews import views
-from sot_tui.work.reviews.objects import ReviewDiffReader
-from sot_tui.work.reviews.store import ReviewStore
-from sot_tui.work.reviews.values import DiffRange, ReviewComment, ReviewedVersion
+from sot_tui.git import diff
+from sot_tui.git.changes import GitSnapshot
+from sot_tui.git.reviews import views
+from sot_tui.git.reviews.objects import ReviewDiffReader
+from sot_tui.git.reviews.store import ReviewStore
+from sot_tui.git.reviews.values import DiffRange, ReviewComment, ReviewedVersion
+from sot_tui.git.status import ChangedFile
 from tests.reviews.repos import CODE, commit, files_below, git, open_review, review_folder, wait_for_texts, worktree
 from tests.support.screens.real_engine import HOST, joined_dashboard
 

@@ -18,7 +18,7 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.limits import hand_over_notes
 from sot_tui.engine.reviews import reviewer_start
-from sot_tui.work.reviews.reviewer_run import ReviewTask, locate_agent
+from sot_tui.git.reviews.reviewer_run import ReviewTask, locate_agent
 from tests.reviews.repos import commit, git, worktree
 from tests.reviews.test_findings import review
 

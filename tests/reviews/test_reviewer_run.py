@@ -9,7 +9,7 @@ import pytest
 from sot_tui.agents import reviewers
 from sot_tui.agents.reviewers import REVIEWERS
 from sot_tui.base.errors import RefusedError
-from sot_tui.work.reviews import reviewer_run
+from sot_tui.git.reviews import reviewer_run
 from tests.reviews.test_reviewer_rules import deny, write
 
 pytestmark = pytest.mark.guard

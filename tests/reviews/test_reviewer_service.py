@@ -9,16 +9,16 @@ import pytest
 
 from sot_tui.agents import conversations, reviewers as agent_reviewers
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.git.check import CheckState
 from sot_tui.engine.checks.store import CheckStore
 from sot_tui.engine.client import SaveReviewComment
 from sot_tui.engine.reviews import commands, reviewer_start, reviewers
 from sot_tui.engine.terminals.environment import agent_shell
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet.status.reviews import AFTER_CHECK, FAILED, RUNNING, read_reviews
-from sot_tui.work.reviews.reviewer_run import ReviewResult, ReviewTask
-from sot_tui.work.reviews.store import ReviewStore
-from sot_tui.work.reviews.values import ReviewComment
+from sot_tui.git.checks.check import CheckState
+from sot_tui.git.reviews.reviewer_run import ReviewResult, ReviewTask
+from sot_tui.git.reviews.store import ReviewStore
+from sot_tui.git.reviews.values import ReviewComment
 from tests.reviews.service_scene import core, folder, raise_disk_error, replace_worktree
 from tests.support.simulated_engine import settle
 

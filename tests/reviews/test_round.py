@@ -6,9 +6,6 @@ from contextlib import asynccontextmanager
 import pytest
 from textual._xterm_parser import XTermParser
 
-from sot_tui.base.git.check import CheckState, CheckStep, TurnEnd
-from sot_tui.base.git.decisions import Decision
-from sot_tui.base.git.status import PredictedConflict
 from sot_tui.base.task_text import CONTEXT_START
 from sot_tui.engine.client import (
     AcceptTask,
@@ -35,9 +32,12 @@ from sot_tui.fleet.lifecycle.records import StartedTask
 from sot_tui.fleet.merges import MergeQueueEntry, MergeState
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values.prompts import PromptQueue, QueuedPrompt
+from sot_tui.git.checks.check import CheckState, CheckStep, TurnEnd
+from sot_tui.git.decisions.decisions import Decision
+from sot_tui.git.reviews.values import ReviewDiff, ReviewedVersion
+from sot_tui.git.status import PredictedConflict
 from sot_tui.screens.results.page import PagePart, lay_out_page
 from sot_tui.screens.reviews import screen as review_screen
-from sot_tui.work.reviews.values import ReviewDiff, ReviewedVersion
 from tests.reviews.repos import commit, review_folder, wait_for_texts
 from tests.reviews.review_scene import make_diff
 from tests.support.screens.night import Night, find_folder

@@ -2,11 +2,11 @@
 
 import os
 
-from sot_tui.base.git.offers import Offer
 from sot_tui.comm.home import CommHome
+from sot_tui.git.merges import records, undo
+from sot_tui.git.merges.context import MergeContext
+from sot_tui.git.merges.pending.offers import Offer
 from sot_tui.servers import arrival, moving
-from sot_tui.work.merges import records, undo
-from sot_tui.work.merges.context import MergeContext
 from tests.planned.night import git
 
 HOOKS = ("reference-transaction", "post-index-change", "post-checkout", "post-merge", "pre-push", "pre-auto-gc")

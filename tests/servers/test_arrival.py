@@ -9,13 +9,13 @@ import pytest
 
 from sot_tui.agents.catalog import custom_agents_folder
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.git.task_records import Outcome, TaskRecord
+from sot_tui.git import changes
+from sot_tui.git.merges import fast_forward
+from sot_tui.git.outcomes import turn_refs
+from sot_tui.git.outcomes.task_records import Outcome, TaskRecord
+from sot_tui.git.untrusted.values import Remedy
 from sot_tui.notify.phone.project_paths import ProjectPathChecker
 from sot_tui.servers.vetting import ArrivedWork
-from sot_tui.work import changes
-from sot_tui.work.merges import fast_forward
-from sot_tui.work.outcomes import turn_refs
-from sot_tui.work.untrusted.values import Remedy
 from tests.planned.night import git
 from tests.servers.hostile_work import HOOKS, Laptop, Link, commit_files, write_files
 

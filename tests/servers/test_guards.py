@@ -7,10 +7,10 @@ from typing import NamedTuple
 import pexpect
 import pytest
 
-from sot_tui.caller import start_defaults
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.work.working_copy import question
-from sot_tui.work.working_copy.values import ProjectRecipe
+from sot_tui.git.working_copy import question
+from sot_tui.git.working_copy.values import ProjectRecipe
+from sot_tui.spawn import start_defaults
 from tests.planned.night import git
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(300)]

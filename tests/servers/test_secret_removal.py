@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from sot_tui.base import paths
-from sot_tui.work import side_folders
+from sot_tui.git import side_folders
 from tests.planned.night import git
 from tests.servers.test_sending import TOPIC
 

@@ -8,7 +8,7 @@ from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.terminals import launch
 from sot_tui.engine.terminals.environment import agent_environment, agent_shell
 from sot_tui.engine.terminals.row import Row
-from sot_tui.work.shell import running, variables
+from sot_tui.git.shell import running, variables
 from tests.reviews.repos import repository
 from tests.support.isolation import SYSTEM_PATH
 from tests.support.programs import require_program

@@ -10,8 +10,8 @@ from sot_tui.agents.installed import AgentUnavailable, find_installed_program
 from sot_tui.base import paths
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.terminals.environment import agent_accounts, agent_shell
+from sot_tui.git.shell import agent_call, running, variables
 from sot_tui.history.files import TranscriptArchive
-from sot_tui.work.shell import agent_call, running, variables
 from tests.shell.test_variables import only_bash
 
 BY_FOLDER = (

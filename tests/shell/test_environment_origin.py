@@ -8,8 +8,8 @@ import pytest
 from sot_tui.base import processes
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.terminals.environment import environment_origin
-from sot_tui.work.project_environment import strip_other_project_variables
-from sot_tui.work.shell import running
+from sot_tui.git.project_environment import strip_other_project_variables
+from sot_tui.git.shell import running
 from tests.shell.environments import direnv_diff, dump
 from tests.support.isolation import SYSTEM_PATH
 

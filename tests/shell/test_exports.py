@@ -8,7 +8,7 @@ import pytest
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.terminals.environment import kept_environment
 from sot_tui.engine.terminals.environment.kept_environment import EnvironmentRecord
-from sot_tui.work.shell.running import EXPORTS_VARIABLE
+from sot_tui.git.shell.running import EXPORTS_VARIABLE
 from tests.reviews.repos import repository
 
 pytestmark = pytest.mark.slow

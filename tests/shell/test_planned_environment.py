@@ -9,8 +9,8 @@ from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.terminals.environment import agent_shell, kept_environment, planned_environment
 from sot_tui.fleet.planned import task_file
 from sot_tui.fleet.planned.values import PlannedTask
-from sot_tui.work.shell import variables
-from sot_tui.work.shell.running import COMMANDS_VARIABLE, SHELL_VARIABLE
+from sot_tui.git.shell import variables
+from sot_tui.git.shell.running import COMMANDS_VARIABLE, SHELL_VARIABLE
 
 pytestmark = pytest.mark.guard
 

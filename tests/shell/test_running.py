@@ -5,7 +5,7 @@ import subprocess
 
 import pytest
 
-from sot_tui.work.shell import commands, running, variables
+from sot_tui.git.shell import commands, running, variables
 from tests.support.isolation import SYSTEM_PATH
 
 pytestmark = [pytest.mark.guard, pytest.mark.shorten(running, TIME_LIMIT_SECS=120)]

@@ -11,11 +11,11 @@ from sot_tui.base import processes
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.machines.caller_environments import CallerEnvironmentResolver
 from sot_tui.engine.terminals.environment import environment_origin
-from sot_tui.work.project_environment import is_set_by
-from sot_tui.work.shell import running, variables
-from sot_tui.work.shell.commands import prepare_command
-from sot_tui.work.shell.running import SHELL_VARIABLE
-from sot_tui.work.working_copy.environment import find_working_copy
+from sot_tui.git.project_environment import is_set_by
+from sot_tui.git.shell import running, variables
+from sot_tui.git.shell.commands import prepare_command
+from sot_tui.git.shell.running import SHELL_VARIABLE
+from sot_tui.git.working_copy.environment import find_working_copy
 from tests.reviews.repos import worktree
 from tests.shell.environments import direnv_diff, dump
 from tests.support.simulated_engine import simulation

@@ -3,8 +3,8 @@
 import os
 from unittest import mock
 
-from sot_tui.work import git, project
-from sot_tui.work.working_copy import approval
+from sot_tui.git import git, project
+from sot_tui.git.working_copy import approval
 
 
 def approve_commands(folder, environ=None):

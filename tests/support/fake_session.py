@@ -12,11 +12,11 @@ from sot_tui.base.clock import format_timestamp
 from sot_tui.base.disk import Disk
 from sot_tui.base.process_backends.interface import ProcessStatus
 from sot_tui.base.process_proof import SystemProcessInfo
-from sot_tui.caller import identity, joining
 from sot_tui.comm.home import CommHome
+from sot_tui.identity import joining, session_identity
 
 if TYPE_CHECKING:
-    from sot_tui.caller.identity import SessionIdentity, UserIdentityFileAndProject
+    from sot_tui.identity.session_identity import SessionIdentity, UserIdentityFileAndProject
 
 NOW = 1_767_323_045.0
 """2026-01-02T03:04:05Z, the current time in every fake session."""
@@ -132,7 +132,7 @@ class FakeSession:
 
     def who_am_i(self, pin: UserIdentityFileAndProject | None = None) -> SessionIdentity:
         """Return the session's identity."""
-        return identity.resolve_identity(self.home, self.environ, str(self.cwd), pin)
+        return session_identity.resolve_identity(self.home, self.environ, str(self.cwd), pin)
 
     def join(
         self, name: str = "", *, repin: bool = False, pin: UserIdentityFileAndProject | None = None

@@ -3,9 +3,9 @@
 import functools
 import os
 
-from sot_tui.caller.ancestry import explain_why_process_is_not_user
 from sot_tui.comm.home import CommHome
 from sot_tui.comm.mounts import identify_file_locking_system
+from sot_tui.identity.ancestry import explain_why_process_is_not_user
 
 
 def _find_memory_folder():

@@ -5,8 +5,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from sot_tui.caller import user_check
-from sot_tui.wire.local_engine import LocalEngineClient
+from sot_tui.client.local_engine import LocalEngineClient
+from sot_tui.identity import user_check
 from tests.protocol.contract.test_verb_sentences import Verbs
 
 

@@ -7,10 +7,10 @@ import os
 from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from sot_tui.caller import ancestry
 from sot_tui.engine.client import TerminalUnavailable
 from sot_tui.engine.control_socket.server import ControlServer, ControlServerConfig
 from sot_tui.fleet.values.fleet import Fleet
+from sot_tui.identity import ancestry
 from tests.support.fake_row_supervisor import FakeRowSupervisor
 
 if TYPE_CHECKING:

@@ -16,11 +16,11 @@ from pathlib import Path
 import pytest
 
 from sot_tui.base import processes
+from sot_tui.client import client, endpoints
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.comm.registry import read_registry
 from sot_tui.fleet import as_json
 from sot_tui.fleet.reading.current import read_fleet
-from sot_tui.wire import client, endpoints
 from tests.support.forking import preloaded
 from tests.support.polling import until
 from tests.support.programs import require_program

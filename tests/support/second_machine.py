@@ -18,11 +18,11 @@ from pathlib import Path
 import pytest
 
 from sot_tui.base import processes
+from sot_tui.client import client
+from sot_tui.client.machines import stored
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.machines import ssh_connection
 from sot_tui.engine.machines.client import RemoteEngineClient
-from sot_tui.wire import client
-from sot_tui.wire.machines import stored
 from tests.support.forking import preloaded
 from tests.support.isolation import SYSTEM_PATH
 from tests.support.machine import DEADLINE_SECS

@@ -7,14 +7,14 @@ from importlib import import_module
 
 import pytest
 
-from sot_tui import cli
 from sot_tui.agents.custom_agents import load_agent_definitions
 from sot_tui.base import options
 from sot_tui.base.config import load_config
 from sot_tui.base.disk import Disk
+from sot_tui.cli import dispatch
+from sot_tui.client.topology import MachineTopology, read_topology
 from sot_tui.keys.settings import load_keymap
 from sot_tui.screens.live_settings import _create_settings_file_if_missing
-from sot_tui.wire.topology import MachineTopology, read_topology
 from tests.system.test_docs import PAGES
 
 
@@ -53,8 +53,8 @@ def test_toml_example_loads_without_a_warning(tmp_path, text):
 @pytest.mark.parametrize("line", find_examples(r"(?m)^    (?:\$ )?sot-tui ([a-z].*)"))
 def test_command_example_uses_only_options_that_exist(line):
     verb, *args = shlex.split(re.split(r" (?:&&|\||\\$)", line)[0], comments=True)
-    assert verb in cli.VERBS
-    assert not options.parse_args(args, import_module(cli.subcommand_module_name(verb)).USAGE).error
+    assert verb in dispatch.VERBS
+    assert not options.parse_args(args, import_module(dispatch.subcommand_module_name(verb)).USAGE).error
 
 
 def test_new_settings_file_fits_one_screen_and_its_examples_load(tmp_path):

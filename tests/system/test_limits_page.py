@@ -8,8 +8,10 @@ from sot_tui.agents.channels import blanks, file_edits, request_form
 from sot_tui.agents.prompts import attachments
 from sot_tui.agents.transcripts.reading import entries, logs
 from sot_tui.base import config, crash_log, jsonline, log_file, paths
-from sot_tui.base.git.check import MAX_TRIES
-from sot_tui.caller import ancestry, start_defaults
+from sot_tui.cli.commands import send
+from sot_tui.cli.commands.recordings import screen
+from sot_tui.client import client as socket_client
+from sot_tui.client.machines import stored, untrusted
 from sot_tui.comm import facts, names, poll_pages, questions, registry
 from sot_tui.engine import event_log
 from sot_tui.engine.answers import hook_requests, pending as requests
@@ -32,10 +34,18 @@ from sot_tui.engine.planned import recovery, resources
 from sot_tui.engine.prompts import completions, queues
 from sot_tui.engine.reviews import reviewers
 from sot_tui.engine.terminals.capsule import capsule_protocol, capsule_server, emulation, run_folder
-from sot_tui.engine.terminals.recordings import screen_verb
 from sot_tui.engine.turns import on_change
 from sot_tui.fleet.planned import proposals, values as planned
+from sot_tui.git import changes, diff, project
+from sot_tui.git.checks import changed_tests
+from sot_tui.git.checks.check import MAX_TRIES
+from sot_tui.git.merges import passed_trees
+from sot_tui.git.pulls import feedback, query
+from sot_tui.git.reviews import reviewer_run
+from sot_tui.git.untrusted import patches
+from sot_tui.git.working_copy import teardown
 from sot_tui.hooks import hook_input
+from sot_tui.identity import ancestry
 from sot_tui.notify import claims, decision_log, engine_pushes, quiet, sender, socket_lines
 from sot_tui.notify.phone import budget, buttons, offers
 from sot_tui.screens.conversation import rendering
@@ -44,17 +54,8 @@ from sot_tui.screens.reviews import code_text
 from sot_tui.screens.terminals import grid_layout
 from sot_tui.screens.text_box import recall, sanitized
 from sot_tui.servers import secrets
-from sot_tui.verbs import send
+from sot_tui.spawn import start_defaults
 from sot_tui.wake import passthrough
-from sot_tui.wire import client as socket_client
-from sot_tui.wire.machines import stored, untrusted
-from sot_tui.work import changes, diff, project
-from sot_tui.work.checks import changed_tests
-from sot_tui.work.merges import passed_trees
-from sot_tui.work.pulls import feedback, query
-from sot_tui.work.reviews import reviewer_run
-from sot_tui.work.untrusted import patches
-from sot_tui.work.working_copy import teardown
 
 PAGE = Path(__file__).parents[2] / "docs" / "reference" / "limits.md"
 UNITS = {"": 1, "KiB": 1 << 10, "MiB": 1 << 20}
@@ -99,7 +100,7 @@ LIMITS = {
     "Viewers of one terminal": [capsule_server.VIEWERS_LIMIT],
     "Terminals in the grid view": [grid_layout.MAX_TILES],
     "Recordings": [run_folder.RUN_LIMIT_BYTES, run_folder.RUNS_KEPT],
-    "Recording given to `screen`": [screen_verb._FILE_LIMIT],
+    "Recording given to `screen`": [screen._FILE_LIMIT],
     "Record in a conversation's log": [logs.RECORD_BYTES],
     "Message in a conversation": [rendering.MARKDOWN_CHARS, entries.MESSAGE_CHARS],
     "Tool call or its output in a conversation": [entries.TOOL_CHARS],

@@ -6,11 +6,11 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui import cli
 from sot_tui.agents import catalog
 from sot_tui.agents.adapters import codex_instructions
 from sot_tui.agents.sandboxes.interface import SANDBOX_VARIABLE
 from sot_tui.agents.talk.tools import TOOLS_VARIABLE
+from sot_tui.cli import dispatch
 from sot_tui.hooks.briefing import build_greeting
 from tests.planned.stand_ins import git, make_repository
 from tests.support.approvals import approve_commands
@@ -86,7 +86,7 @@ def test_command_in_a_sandbox_names_the_sandbox_as_its_one_cause(
     for name, value in {**variables, "SOT_WORKSPACE_ID": "ws-1", "SOT_WORKSPACE_ROOT": "/shop"}.items():
         monkeypatch.setenv(name, value)
     monkeypatch.setattr(os, "access", lambda _, mode, **__: mode != os.W_OK)
-    assert cli.main(arguments) == 1
+    assert dispatch.main(arguments) == 1
     output, error = capfd.readouterr()
     (line,) = error.splitlines()
     assert (output, line.startswith(start), "sandbox" in line, advice in line) == ("", True, True, True)
@@ -97,5 +97,5 @@ def test_agents_poll_starts_no_program_from_its_workspace(monkeypatch):
     monkeypatch.setenv("CLAUDECODE", "1")
     monkeypatch.setenv("SOT_WORKSPACE_ROOT", "/shop")
     monkeypatch.setenv("PATH", "/shop/.venv/bin:bin:/usr/bin")
-    cli.main(["poll"])
+    dispatch.main(["poll"])
     assert os.environ["PATH"] == "/usr/bin"

@@ -1,7 +1,7 @@
 """A task gets the user's instruction files, or its plan names them."""
 
 from sot_tui.engine.planned.lacking_files import LackingFiles
-from sot_tui.work.working_copy import question
+from sot_tui.git.working_copy import question
 from tests.planned.stand_ins import make_repository, make_task
 
 IGNORED = (".claude/rules/tax.md", "CLAUDE.local.md", "api/CLAUDE.local.md")

@@ -2,9 +2,9 @@ import subprocess
 
 import pytest
 
-from sot_tui.work import checkout
-from sot_tui.work.branches import landed
-from sot_tui.work.timed_process import GitReader
+from sot_tui.git import checkout
+from sot_tui.git.branches import landed
+from sot_tui.git.timed_process import GitReader
 from tests.worktrees.e2e.test_worktrees import PERSON
 
 SHELL_FUNCTIONS = """\

@@ -9,10 +9,10 @@ import pytest
 
 from sot_tui.comm import registry
 from sot_tui.comm.home import CommHome
-from sot_tui.work import git, remove_worktree, worktree_journal
-from sot_tui.work.branches import base_branch
-from sot_tui.work.worktree_journal import REMOVAL, WorktreeJournalEntry, lock_journal
-from sot_tui.work.worktrees import WorktreeOrigin
+from sot_tui.git import git, remove_worktree, worktree_journal
+from sot_tui.git.branches import base_branch
+from sot_tui.git.worktree_journal import REMOVAL, WorktreeJournalEntry, lock_journal
+from sot_tui.git.worktrees import WorktreeOrigin
 from tests.support.fake_system import JumpingClock
 
 

@@ -3,10 +3,10 @@
 import pytest
 
 from sot_tui.base.errors import RefusedError, UnreadableError
-from sot_tui.work import new_worktree
-from sot_tui.work.branches import base_branch, refs, stacked
-from sot_tui.work.timed_process import GitReader
-from sot_tui.work.worktrees import ORIGIN_FILE, WorktreeOrigin
+from sot_tui.git import new_worktree
+from sot_tui.git.branches import base_branch, refs, stacked
+from sot_tui.git.timed_process import GitReader
+from sot_tui.git.worktrees import ORIGIN_FILE, WorktreeOrigin
 from tests.merges.prepared import repo
 from tests.support.git_3 import needs_ref_files
 

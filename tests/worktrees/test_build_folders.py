@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui.work.working_copy import build_folders, disposable
+from sot_tui.git.working_copy import build_folders, disposable
 from tests.worktrees.linked import tree, write_files
 
 __all__ = ["tree"]

@@ -7,11 +7,12 @@ from unittest.mock import Mock
 
 import pytest
 
-from sot_tui.caller import identity, routes, spawning
-from sot_tui.verbs.worktree import new, status
-from sot_tui.wire import endpoints
-from sot_tui.work import gh, new_worktree, worktrees
-from sot_tui.work.working_copy import setup_command
+from sot_tui.cli.commands.worktree import new, status
+from sot_tui.client import endpoints, routes
+from sot_tui.git import gh, new_worktree, worktrees
+from sot_tui.git.working_copy import setup_command
+from sot_tui.identity import session_identity
+from sot_tui.spawn import spawning
 from tests.support.in_process_commands import run
 from tests.worktrees.linked import LinkedWorktree, fail_git, interrupt, tree, typing_in_terminal
 
@@ -46,8 +47,10 @@ def test_commands_stop_before_git_if_the_caller_is_not_allowed(run, monkeypatch)
     run.registry("damaged")
     assert "registry could not be read; nothing was removed" in run("worktree-clean")[2]
     assert "registry could not be read; nobody was reminded" in run("worktree-sync")[2]
-    resolve = identity.resolve_identity
-    monkeypatch.setattr(identity, "resolve_identity", lambda *a, **k: resolve(*a, **k)._replace(refusal="a sub-agent"))
+    resolve = session_identity.resolve_identity
+    monkeypatch.setattr(
+        session_identity, "resolve_identity", lambda *a, **k: resolve(*a, **k)._replace(refusal="a sub-agent")
+    )
     for words in (["worktree-clean"], ["worktree-new", "b"], ["worktree-sync", "--merge"]):
         assert run(*words) == (1, "", f"sot-tui {words[0]}: a sub-agent\n")
 

@@ -10,8 +10,8 @@ import pytest
 
 from sot_tui.agents.denied_paths import list_denied_paths
 from sot_tui.engine.terminals.environment.deny_rules import add_deny_rules, are_lost_with_server
+from sot_tui.git import ignored_files, side_folders
 from sot_tui.servers import secrets
-from sot_tui.work import ignored_files, side_folders
 from tests.worktrees.linked import tree, write_files
 
 __all__ = ["tree"]

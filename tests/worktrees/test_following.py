@@ -4,7 +4,7 @@ import json
 import os
 import subprocess
 
-from sot_tui.caller.joining import JoinFailure, JoinSuccess
+from sot_tui.identity.joining import JoinFailure, JoinSuccess
 from tests.answers.conftest import claude, machine
 from tests.reviews.repos import commit, git
 from tests.support.fake_session import FakeSession

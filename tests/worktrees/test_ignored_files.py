@@ -6,8 +6,8 @@ import shutil
 
 import pytest
 
-from sot_tui.work import ignored_files
-from sot_tui.work.working_copy import disposable, python_environments
+from sot_tui.git import ignored_files
+from sot_tui.git.working_copy import disposable, python_environments
 from tests.worktrees.linked import tree, write_files
 
 __all__ = ["tree"]

@@ -12,11 +12,11 @@ from types import SimpleNamespace
 
 import pytest
 
-from sot_tui.work import git
-from sot_tui.work.shell import variables
-from sot_tui.work.working_copy import environment, isolation, ports, python_environments
-from sot_tui.work.working_copy.python_startup import sitecustomize
-from sot_tui.work.worktrees import Worktree
+from sot_tui.git import git
+from sot_tui.git.shell import variables
+from sot_tui.git.working_copy import environment, isolation, ports, python_environments
+from sot_tui.git.working_copy.python_startup import sitecustomize
+from sot_tui.git.worktrees import Worktree
 from tests.worktrees.linked import tree, write_files
 
 __all__ = ["tree"]

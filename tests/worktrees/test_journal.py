@@ -7,8 +7,8 @@ import shutil
 import pytest
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.work import git, remove_worktree, worktree_journal, worktree_state
-from sot_tui.work.worktree_journal import CREATION, REMOVAL, WorktreeJournalEntry, lock_journal
+from sot_tui.git import git, remove_worktree, worktree_journal, worktree_state
+from sot_tui.git.worktree_journal import CREATION, REMOVAL, WorktreeJournalEntry, lock_journal
 from tests.worktrees.linked import interrupt, list_unfinished, process_in, tree
 
 __all__ = ["tree"]

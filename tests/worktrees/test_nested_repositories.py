@@ -5,11 +5,11 @@ import os
 import pytest
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.work import removal
-from sot_tui.work.removal import RemovalTerms
-from sot_tui.work.remove_worktree import RemovalConsent
-from sot_tui.work.working_copy import nested_repositories
-from sot_tui.work.worktree_journal import lock_journal
+from sot_tui.git import removal
+from sot_tui.git.removal import RemovalTerms
+from sot_tui.git.remove_worktree import RemovalConsent
+from sot_tui.git.working_copy import nested_repositories
+from sot_tui.git.worktree_journal import lock_journal
 from tests.reviews.service_scene import raise_disk_error
 from tests.worktrees.linked import interrupt, tree
 

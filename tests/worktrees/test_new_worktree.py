@@ -5,10 +5,10 @@ import os
 import pytest
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.work import changes, git, new_worktree, worktree_hooks, worktree_state, worktrees
-from sot_tui.work.branches import start_point
-from sot_tui.work.working_copy import disposable, setup_command
-from sot_tui.work.worktree_journal import CREATION
+from sot_tui.git import changes, git, new_worktree, worktree_hooks, worktree_state, worktrees
+from sot_tui.git.branches import start_point
+from sot_tui.git.working_copy import disposable, setup_command
+from sot_tui.git.worktree_journal import CREATION
 from tests.merges.prepared import repo
 from tests.worktrees.linked import fail_git, interrupt, list_unfinished, tree
 

@@ -6,9 +6,9 @@ from types import SimpleNamespace
 import pytest
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.work import project
-from sot_tui.work.working_copy import approval, databases, question
-from sot_tui.work.working_copy.values import ProjectRecipe
+from sot_tui.git import project
+from sot_tui.git.working_copy import approval, databases, question
+from sot_tui.git.working_copy.values import ProjectRecipe
 from tests.worktrees.linked import write_files
 
 pytestmark = pytest.mark.guard

@@ -8,8 +8,7 @@ import pytest
 from sot_tui.base import processes
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.git.shell_landings import announce_landing
-from sot_tui.work import (
+from sot_tui.git import (
     discard_worktree,
     git,
     project,
@@ -19,9 +18,10 @@ from sot_tui.work import (
     worktree_state,
     worktrees,
 )
-from sot_tui.work.branches import base_branch
-from sot_tui.work.remove_worktree import NO_CONSENT, RemovalConsent
-from sot_tui.work.working_copy import disposable, teardown
+from sot_tui.git.branches import base_branch
+from sot_tui.git.merges.pending.shell_landings import announce_landing
+from sot_tui.git.remove_worktree import NO_CONSENT, RemovalConsent
+from sot_tui.git.working_copy import disposable, teardown
 from tests.reviews.service_scene import raise_disk_error
 from tests.worktrees.linked import LinkedWorktree, fail_git, list_unfinished, process_in, tree
 

@@ -8,9 +8,9 @@ import subprocess
 import pytest
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.work import project
-from sot_tui.work.confinement.commands import CommandRights
-from sot_tui.work.working_copy import approval, setup_command, teardown
+from sot_tui.git import project
+from sot_tui.git.confinement.commands import CommandRights
+from sot_tui.git.working_copy import approval, setup_command, teardown
 from tests.worktrees.linked import tree, typing, typing_in_terminal
 
 __all__ = ["tree"]

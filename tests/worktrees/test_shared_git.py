@@ -10,8 +10,8 @@ from contextlib import ExitStack
 import pytest
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.work import removal, side_folders
-from sot_tui.work.working_copy import approval, setup_command, shared_changes
+from sot_tui.git import removal, side_folders
+from sot_tui.git.working_copy import approval, setup_command, shared_changes
 from tests.worktrees.linked import LinkedWorktree, tree
 
 __all__ = ["tree"]

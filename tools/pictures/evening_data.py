@@ -14,10 +14,10 @@ from typing import TYPE_CHECKING
 from unittest.mock import patch
 
 from sot_tui.agents.permission_modes import USUAL
-from sot_tui.caller import start_defaults
 from sot_tui.engine.planned import obstacles, stay_awake
-from sot_tui.work import git
-from sot_tui.work.working_copy import approval
+from sot_tui.git import git
+from sot_tui.git.working_copy import approval
+from sot_tui.spawn import start_defaults
 from tests.support.screens.night import Night
 from tools.demo_night import CHECK, FILES, PROJECT, TASKS
 

@@ -6,9 +6,6 @@ import difflib
 from typing import TYPE_CHECKING, Any
 
 from sot_tui.agents.transcripts.summaries.endings import is_question
-from sot_tui.base.git.check import TurnEnd
-from sot_tui.base.git.decisions import Decision
-from sot_tui.base.git.status import ChangedFile, sum_changed_files_and_lines
 from sot_tui.engine.client import (
     AcceptTask,
     CommandOutcome,
@@ -24,7 +21,10 @@ from sot_tui.engine.client import (
     UserConfirmedMergePlan,
 )
 from sot_tui.fleet.roster import get_roster
-from sot_tui.work.reviews.values import FileDiff, ReviewDiff, ReviewedVersion
+from sot_tui.git.checks.check import TurnEnd
+from sot_tui.git.decisions.decisions import Decision
+from sot_tui.git.reviews.values import FileDiff, ReviewDiff, ReviewedVersion
+from sot_tui.git.status import ChangedFile, sum_changed_files_and_lines
 from tests.support.screens.fleets import NOW
 from tests.support.screens.night import Night, find_folder
 from tools.demo_night import CHECK, FILES, PROJECT, TASKS

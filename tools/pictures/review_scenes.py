@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sot_tui.caller import replying
+from sot_tui.client import replying
 from sot_tui.comm import questions
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from tools import demo_review

@@ -5,7 +5,7 @@ from __future__ import annotations
 import textwrap
 from typing import TYPE_CHECKING
 
-from sot_tui.caller.announced_mail import NOTICE
+from sot_tui.identity.announced_mail import NOTICE
 from sot_tui.wake.prompt import WAKE_LINE
 from tests.support.screens.fake_viewer import FakeViewer
 from tools import demo_review

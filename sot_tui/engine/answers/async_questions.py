@@ -10,7 +10,7 @@ from sot_tui.agents.channels.request_form import DECLINED
 from sot_tui.agents.report import NAME_LIMIT
 from sot_tui.agents.sessions.session import BY_SERVER
 from sot_tui.base.text import sanitize_line
-from sot_tui.caller.replying import SentAnswer
+from sot_tui.client.replying import SentAnswer
 from sot_tui.engine.answers import pending
 from sot_tui.engine.client import AnswerAgentRequest, CommandOutcome
 from sot_tui.engine.prompts.server_route import ServerRoute

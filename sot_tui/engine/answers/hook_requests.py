@@ -23,6 +23,7 @@ from sot_tui.agents.channels.request_form import PERMISSION, PermissionDialogCon
 from sot_tui.agents.sessions.session import CachedFileReader, get_nested_text, parse_timestamp
 from sot_tui.base import processes
 from sot_tui.base.errors import RefusedError
+from sot_tui.client import hook_to_engine
 from sot_tui.engine.answers.dialog_labels import DialogLabelReader
 from sot_tui.engine.answers.pending import NOT_CONFIRMED, TOO_LATE, PendingRequest
 from sot_tui.engine.executors import GrowingThreadPool
@@ -30,7 +31,6 @@ from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
 from sot_tui.fleet import needs
 from sot_tui.fleet.values.requests import HOOK
 from sot_tui.hooks import plugin
-from sot_tui.wire import hook_to_engine
 
 if TYPE_CHECKING:
     from collections.abc import Callable

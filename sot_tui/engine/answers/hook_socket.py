@@ -16,10 +16,10 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base import jsonline, paths, peers, processes
 from sot_tui.base.errors import RefusedError, UnreadableError
+from sot_tui.client import endpoints, hook_to_engine
 from sot_tui.engine.control_socket import listener as listeners
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_next_poll
 from sot_tui.hooks.hook_input import HookInput
-from sot_tui.wire import endpoints, hook_to_engine
 
 if TYPE_CHECKING:
     from collections.abc import Callable

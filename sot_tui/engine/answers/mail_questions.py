@@ -13,7 +13,7 @@ from sot_tui.agents.channels.effects import NO_NUMBER
 from sot_tui.agents.channels.request_form import DECLINED
 from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.base.text import sanitize_line
-from sot_tui.caller import replying
+from sot_tui.client import replying
 from sot_tui.comm import questions
 from sot_tui.engine.answers.pending import parse_chosen_option_indexes
 from sot_tui.engine.client import AnswerAgentRequest, CommandOutcome, SendPrompt

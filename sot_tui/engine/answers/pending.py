@@ -21,7 +21,7 @@ from sot_tui.agents.channels.request_form import (
 from sot_tui.agents.report import NAME_LIMIT, TEXT_LIMIT
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.text import is_spelling_joiner, sanitize_line
-from sot_tui.caller.replying import SentAnswer
+from sot_tui.client.replying import SentAnswer
 from sot_tui.engine.client import AnswerAgentRequest, CommandOutcome
 from sot_tui.fleet import needs
 from sot_tui.fleet.roster import get_roster

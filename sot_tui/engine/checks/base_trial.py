@@ -13,7 +13,7 @@ from sot_tui.engine.checks.jobs import WORKER_MODULE
 from sot_tui.engine.client import EventTopic
 from sot_tui.engine.jobs.runner import JobRunner
 from sot_tui.engine.jobs.worker_process import WorkerLauncher
-from sot_tui.work.checks.values import BaseResult
+from sot_tui.git.checks.values import BaseResult
 
 if TYPE_CHECKING:
     from sot_tui.engine.core import EngineCore

@@ -5,7 +5,6 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.git.check import CheckState
 from sot_tui.engine.checks.jobs import CheckJobs
 from sot_tui.engine.checks.service import CheckService
 from sot_tui.engine.checks.store import CheckStore
@@ -23,6 +22,7 @@ from sot_tui.engine.outcomes.missing_folders import refuse_if_folder_is_lost
 from sot_tui.fleet import labels
 from sot_tui.fleet.checks.current import has_local_work
 from sot_tui.fleet.roster import get_roster
+from sot_tui.git.checks.check import CheckState
 
 if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView

@@ -13,7 +13,6 @@ from typing import TYPE_CHECKING, Any
 
 from sot_tui.agents.transcripts.summaries import endings
 from sot_tui.base.errors import SotError
-from sot_tui.base.git.check import CheckState, CheckStep
 from sot_tui.engine.checks.lapses import mark_not_run
 from sot_tui.engine.checks.senders import add_unlanded_senders
 from sot_tui.engine.checks.store import CheckStore
@@ -25,9 +24,10 @@ from sot_tui.engine.jobs.worker_process import WorkerDiedError, WorkerLauncher
 from sot_tui.engine.service_supervisor import cancel_and_wait
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet.checks.wording import describe_check
-from sot_tui.work.checks.inputs import read_inputs_again
-from sot_tui.work.checks.values import CheckDetails, CheckReport
-from sot_tui.work.merges.context import MergeStage
+from sot_tui.git.checks.check import CheckState, CheckStep
+from sot_tui.git.checks.inputs import read_inputs_again
+from sot_tui.git.checks.values import CheckDetails, CheckReport
+from sot_tui.git.merges.context import MergeStage
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence

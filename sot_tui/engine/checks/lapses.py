@@ -6,11 +6,11 @@ import os
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import SotError, describe_error
-from sot_tui.base.git.check import FOLDER_GONE, CheckState
-from sot_tui.work.changes import fingerprint_file
-from sot_tui.work.checks.inputs import find_repository_without_git, read_inputs_again
-from sot_tui.work.checks.stray_files import select_still_changed
-from sot_tui.work.checks.values import CheckInputs
+from sot_tui.git.changes import fingerprint_file
+from sot_tui.git.checks.check import FOLDER_GONE, CheckState
+from sot_tui.git.checks.inputs import find_repository_without_git, read_inputs_again
+from sot_tui.git.checks.stray_files import select_still_changed
+from sot_tui.git.checks.values import CheckInputs
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Sequence

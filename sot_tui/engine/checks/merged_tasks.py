@@ -8,10 +8,10 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import SotError
-from sot_tui.base.git.task_records import read_task_records
 from sot_tui.fleet import labels
 from sot_tui.fleet.merges import MergedTask
 from sot_tui.fleet.roster import get_roster
+from sot_tui.git.outcomes.task_records import read_task_records
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping

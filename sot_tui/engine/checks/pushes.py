@@ -8,7 +8,6 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sot_tui.agents.transcripts.summaries import endings
-from sot_tui.base.git.check import CheckState
 from sot_tui.fleet import labels
 from sot_tui.fleet.checks import morning
 from sot_tui.fleet.checks.current import can_lose_check, get_current_check, is_pushed_with_check
@@ -19,17 +18,18 @@ from sot_tui.fleet.lifecycle.phases import Phase
 from sot_tui.fleet.lifecycle.status import decide_agent_phase
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import get_reason_agent_needs_user
+from sot_tui.git.checks.check import CheckState
 from sot_tui.notify import engine_pushes, text
 from sot_tui.notify.engine_pushes import FINISHED, NEED, QueuedPush
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
 
-    from sot_tui.base.git.check import WorkCheck
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.lifecycle.phases import TaskStatus
     from sot_tui.fleet.user_marks import UserMarks
     from sot_tui.fleet.values.fleet import Fleet
+    from sot_tui.git.checks.check import WorkCheck
     from sot_tui.notify.engine_pushes import PushQueueState
 
 QUIET_SECS = 60.0

@@ -7,22 +7,22 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sot_tui.base.git.check import CheckState
 from sot_tui.fleet import labels
 from sot_tui.fleet.checks.current import has_local_work
 from sot_tui.fleet.lifecycle.phases import Phase
 from sot_tui.fleet.lifecycle.status import get_task_status
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.peer_mail import count_senders
-from sot_tui.work.checks.inputs import find_repository_without_git
-from sot_tui.work.checks.values import CheckReport
-from sot_tui.work.merges.prompts import add_unlanded_work_exception
+from sot_tui.git.checks.check import CheckState
+from sot_tui.git.checks.inputs import find_repository_without_git
+from sot_tui.git.checks.values import CheckReport
+from sot_tui.git.merges.prompts import add_unlanded_work_exception
 
 if TYPE_CHECKING:
-    from sot_tui.base.git.check import WorkCheck
     from sot_tui.comm.home import CommHome
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.values.fleet import Fleet
+    from sot_tui.git.checks.check import WorkCheck
 
 _MAX_MESSAGES = 200
 _MAX_NAMES = 3

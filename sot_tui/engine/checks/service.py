@@ -14,7 +14,6 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.agents.sessions.session import INTERRUPTED
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.git.check import CheckState, WorkCheck
 from sot_tui.engine.checks import tries
 from sot_tui.engine.checks.base_trial import BaseTrials
 from sot_tui.engine.checks.jobs import CheckJobs
@@ -39,8 +38,9 @@ from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.turns.events import Turn
 from sot_tui.fleet.turns.last_turn import get_turn
 from sot_tui.fleet.values.states import State
-from sot_tui.work.checks.inputs import find_repository_without_git
-from sot_tui.work.working_copy import approval
+from sot_tui.git.checks.check import CheckState, WorkCheck
+from sot_tui.git.checks.inputs import find_repository_without_git
+from sot_tui.git.working_copy import approval
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterable, Iterator

@@ -10,10 +10,10 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from sot_tui.base import json_values
 from sot_tui.base.errors import RefusedError, UnreadableError
-from sot_tui.base.git.check import MAX_TRIES, CheckState, WorkCheck
 from sot_tui.fleet.checks.check_file import open_check_file
 from sot_tui.fleet.merges import MergedTask  # noqa: TC001  (decoding uses it)
-from sot_tui.work.checks.values import CheckDetails, CheckReport
+from sot_tui.git.checks.check import MAX_TRIES, CheckState, WorkCheck
+from sot_tui.git.checks.values import CheckDetails, CheckReport
 
 if TYPE_CHECKING:
     from sot_tui.engine.core import EngineCore

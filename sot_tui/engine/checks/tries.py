@@ -6,11 +6,11 @@ import os
 from typing import TYPE_CHECKING
 
 from sot_tui.agents.transcripts.summaries import endings
-from sot_tui.base.git.check import CheckState
 from sot_tui.engine.checks.store import CheckStore
 from sot_tui.engine.planned.places import Places
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
 from sot_tui.fleet.planned.conditions import IN_TURN, NOW, StartCondition
+from sot_tui.git.checks.check import CheckState
 
 if TYPE_CHECKING:
     from sot_tui.engine.checks.store import CheckRecord

@@ -9,12 +9,12 @@ from typing import Any
 from sot_tui.base.json_values import decode_value
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.jobs.worker_main import ProgressReporter, WorkerConnection, receive_and_run_one_task
-from sot_tui.work.checks.base import try_base
-from sot_tui.work.checks.run import TurnCheck
-from sot_tui.work.checks.untested import advance_search
-from sot_tui.work.checks.values import CheckDetails
-from sot_tui.work.merges.context import MergeContext
-from sot_tui.work.priority import NICENESS
+from sot_tui.git.checks.base import try_base
+from sot_tui.git.checks.run import TurnCheck
+from sot_tui.git.checks.untested import advance_search
+from sot_tui.git.checks.values import CheckDetails
+from sot_tui.git.merges.context import MergeContext
+from sot_tui.git.priority import NICENESS
 
 SEARCH_NICENESS = 19
 

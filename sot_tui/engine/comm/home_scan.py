@@ -11,8 +11,6 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import SotError, describe_error
-from sot_tui.base.git.offers import read_offers
-from sot_tui.base.git.shell_landings import read_landing_folders
 from sot_tui.comm import registry
 from sot_tui.engine.client import EventTopic
 from sot_tui.engine.comm.home_watch import MailboxChangeTracker, watch_mail_folder
@@ -23,6 +21,8 @@ from sot_tui.engine.mail.mail_service import create_mail_service
 from sot_tui.engine.service_supervisor import wait_for_event, wait_for_next_poll
 from sot_tui.fleet.reading.scan import LOCK_RECHECK_SECS
 from sot_tui.fleet.values.registry_lock import RegistryLockPhase
+from sot_tui.git.merges.pending.offers import read_offers
+from sot_tui.git.merges.pending.shell_landings import read_landing_folders
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable

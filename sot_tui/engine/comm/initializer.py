@@ -8,6 +8,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import UnreadableError
+from sot_tui.client import topology
 from sot_tui.comm import mounts
 from sot_tui.comm.home import ensure_comm_home
 from sot_tui.engine.features import add_service
@@ -15,7 +16,6 @@ from sot_tui.engine.fleet_events import FleetFieldsUpdated, ServiceFailed
 from sot_tui.engine.mail.user_store import open_user_store
 from sot_tui.engine.service_supervisor import wait_for_next_poll
 from sot_tui.fleet import former_names, snoozes
-from sot_tui.wire import topology
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -27,7 +27,7 @@ class AccessLevel(Enum):
     WRITES = "writes"
     """Runs only in the engine that holds the daemon lock."""
     USER_ONLY = "user only"
-    """Writes, and acts in the user's name: the caller must also pass the check in `caller.user_check`."""
+    """Writes, and acts in the user's name: the caller must also pass the check in `identity.user_check`."""
 
 
 READS = AccessLevel.READS

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from sot_tui.base.git.status import GitStatus
 from sot_tui.engine.command_types.command import READS, USER_ONLY, WRITES, Command, CommandOutcome, ResultWithErrorField
 from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.engine.command_types.terminals import UsesCallerEnvironment
-from sot_tui.work.reviews.values import DiffRange, ReviewComment, ReviewDiff, ReviewedVersion
+from sot_tui.git.reviews.values import DiffRange, ReviewComment, ReviewDiff, ReviewedVersion
+from sot_tui.git.status import GitStatus
 
 
 @frozen

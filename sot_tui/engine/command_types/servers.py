@@ -1,4 +1,4 @@
-"""Commands for a project that runs its tasks on a server. `base/git/offers.py` explains copy, home and offer."""
+"""Commands for a project that runs its tasks on a server. `git/merges/pending/offers.py` explains copy, home and offer."""
 
 from __future__ import annotations
 

@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.base.disk import FILE_MODE
 from sot_tui.base.errors import RefusedError, SotError
-from sot_tui.wire import endpoints
+from sot_tui.client import endpoints
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import deque
 from typing import TYPE_CHECKING
 
-from sot_tui.wire import client as wire
+from sot_tui.client import client as wire
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

@@ -22,7 +22,8 @@ from weakref import WeakValueDictionary
 from sot_tui.base import paths, peers, processes
 from sot_tui.base.errors import SotError, UnreadableError
 from sot_tui.base.text import sanitize_line
-from sot_tui.caller import ancestry
+from sot_tui.client import client as wire, endpoints, links
+from sot_tui.client.machines.handshake import REMOTE_PROTOCOL
 from sot_tui.engine.client import LocalEngine, PauseRegistryWrites
 from sot_tui.engine.control_socket import listener as listeners
 from sot_tui.engine.control_socket.file_changes import FileChangeBroadcaster
@@ -36,8 +37,7 @@ from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.mail.filer import InboxDeliverer
 from sot_tui.engine.mail.hub import MailHub
 from sot_tui.engine.service_supervisor import wait_for_next_poll
-from sot_tui.wire import client as wire, endpoints, links
-from sot_tui.wire.machines.handshake import REMOTE_PROTOCOL
+from sot_tui.identity import ancestry
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence

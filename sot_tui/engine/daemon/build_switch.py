@@ -10,10 +10,10 @@ import os
 from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.base.process_backends import posix_lock
+from sot_tui.client.daemon_lock import HeldDaemonLock
 from sot_tui.engine.daemon import installed_build
 from sot_tui.engine.jobs.worker_process import BusyWorkers
 from sot_tui.fleet.merges import MergeState
-from sot_tui.wire.daemon_lock import HeldDaemonLock
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, MutableMapping

@@ -20,6 +20,7 @@ from typing import TYPE_CHECKING
 from sot_tui.base import about, paths, preload, start_lock
 from sot_tui.base.errors import SotError, describe_error
 from sot_tui.base.text import sanitize_line
+from sot_tui.client import daemon_lock
 from sot_tui.engine import event_log
 from sot_tui.engine.checks.base_trial import BaseTrials
 from sot_tui.engine.client import EventTopic, ReadEventLog
@@ -33,7 +34,6 @@ from sot_tui.engine.service import Engine
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_any_event, wait_for_event, wait_for_next_poll
 from sot_tui.engine.steady_loop import SteadyEventLoop
 from sot_tui.fleet.values.engine import EngineRole
-from sot_tui.wire import daemon_lock
 
 if TYPE_CHECKING:
     from collections.abc import MutableMapping

@@ -15,8 +15,8 @@ from collections import Counter
 from typing import TYPE_CHECKING
 
 from sot_tui.base import paths, program
-from sot_tui.base.git.check import CheckState
 from sot_tui.base.plurals import pluralize
+from sot_tui.client import daemon_lock, endpoints
 from sot_tui.engine.daemon import restart
 from sot_tui.engine.terminals.environment import environment_origin
 from sot_tui.engine.terminals.row import TerminalPhase
@@ -25,8 +25,8 @@ from sot_tui.fleet.planned import readiness
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.reviews import RUNNING
 from sot_tui.fleet.terminals import classify_terminal_program
+from sot_tui.git.checks.check import CheckState
 from sot_tui.setup import services
-from sot_tui.wire import daemon_lock, endpoints
 
 if TYPE_CHECKING:
     import subprocess

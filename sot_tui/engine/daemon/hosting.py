@@ -17,14 +17,14 @@ from typing import TYPE_CHECKING
 from sot_tui.base import machine_name
 from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.base.text import sanitize_line
-from sot_tui.caller import ancestry
+from sot_tui.client import client as wire, daemon_lock, endpoints
 from sot_tui.comm import names
 from sot_tui.engine.control_socket import listener
 from sot_tui.engine.fleet_events import EngineRoleDecided
 from sot_tui.fleet.values.engine import EngineRole
+from sot_tui.identity import ancestry
 from sot_tui.migrations.home.start import migrate_for_engine
 from sot_tui.migrations.runner import MigrationError
-from sot_tui.wire import client as wire, daemon_lock, endpoints
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

@@ -12,22 +12,22 @@ from typing import TYPE_CHECKING, Any
 
 from sot_tui.base import paths
 from sot_tui.base.errors import SotError
-from sot_tui.base.git import decision_file, known_repositories
-from sot_tui.base.git.folder_ids import read_folder_id
-from sot_tui.base.git.task_records import edit_task_records, read_task_records
 from sot_tui.base.json_file import JsonFile
 from sot_tui.base.text import short_hash
 from sot_tui.fleet.agent_keys import make_unplanned_task_id
 from sot_tui.fleet.planned.task_file import read_task_file
-from sot_tui.work import git, project, side_folders, worktrees
-from sot_tui.work.decisions import recording
-from sot_tui.work.working_copy import approval
+from sot_tui.git import git, project, side_folders, worktrees
+from sot_tui.git.decisions import decision_file, recording
+from sot_tui.git.outcomes import known_repositories
+from sot_tui.git.outcomes.folder_ids import read_folder_id
+from sot_tui.git.outcomes.task_records import edit_task_records, read_task_records
+from sot_tui.git.working_copy import approval
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping
 
-    from sot_tui.base.git.decisions import DecidedWork
     from sot_tui.comm.home import CommHome
+    from sot_tui.git.decisions.decisions import DecidedWork
 
 _FILES_WITH_PATHS = (
     "checks.json",

@@ -16,14 +16,14 @@ from sot_tui.base import machine_name, paths
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.jsonline import get_str
 from sot_tui.base.program import shell_quote
-from sot_tui.caller import identity, self_files, user_check
+from sot_tui.client import daemon_lock
 from sot_tui.comm import mounts, names, registry
 from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.engine.daemon.moved_tasks import FolderMove, MovedTasks
 from sot_tui.engine.terminals.store import TerminalRecordStore
 from sot_tui.fleet import former_names
+from sot_tui.identity import self_files, session_identity, user_check
 from sot_tui.migrations.home.start import migrate_for_engine
-from sot_tui.wire import daemon_lock
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
@@ -152,7 +152,9 @@ class _MovedFolderPathRewriter:
             for path in (f"{folder}/{name}" for name in self._list_files(folder, ".txt") if name.startswith(start)):
                 claim = self_files.parse_self_file(home.disk.read_with_size_limit(path, self_files.MAX_SELF_FILE_BYTES))
                 if root := self._translate_old_path_to_new(claim.root):
-                    identity.write_self_file(home, path, claim.handle, identity.build_project_for_folder(root))
+                    session_identity.write_self_file(
+                        home, path, claim.handle, session_identity.build_project_for_folder(root)
+                    )
         for handle in (name.removesuffix(".root") for name in self._list_files(f"{state}/owners", ".root")):
             if root := self._translate_old_path_to_new(self_files.read_owning_project(home, self._environ, handle)):
                 self_files.record_owning_project(home, self._environ, handle, root)

@@ -6,7 +6,7 @@ from typing import Any
 
 from sot_tui.base.json_values import decode_value
 from sot_tui.engine.jobs.worker_main import WorkerConnection, receive_and_run_one_task
-from sot_tui.work.reviews.reviewer_run import ReviewResult, ReviewTask, run_review
+from sot_tui.git.reviews.reviewer_run import ReviewResult, ReviewTask, run_review
 
 
 def _run_review_task(engine: WorkerConnection, request: dict[str, Any]) -> ReviewResult:

@@ -22,8 +22,8 @@ from sot_tui.fleet.lifecycle.status import decide_agent_phase
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.turns.events import Turn
 from sot_tui.fleet.values.states import State
-from sot_tui.work import changes
-from sot_tui.work.conflict_forecast import ConflictForecast, ConflictForecaster
+from sot_tui.git import changes
+from sot_tui.git.conflict_forecast import ConflictForecast, ConflictForecaster
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable

@@ -7,21 +7,21 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.base.errors import SotError, UnreadableError
-from sot_tui.base.git.known_repositories import read_known_repositories
-from sot_tui.base.git.task_records import Outcome
 from sot_tui.engine.client import LANDED, NO_CHANGE, REJECTED, REMOVED, STILL_OPEN, UNKNOWN_OUTCOME, PastTask
 from sot_tui.fleet.checks.morning import read_cost
 from sot_tui.fleet.lifecycle.phases import Phase
 from sot_tui.fleet.overview import build_agent_list_snapshot
 from sot_tui.fleet.user_marks import UserMarks
-from sot_tui.work.outcomes import judging
-from sot_tui.work.outcomes.judging import Whereabouts
+from sot_tui.git.outcomes import judging
+from sot_tui.git.outcomes.judging import Whereabouts
+from sot_tui.git.outcomes.known_repositories import read_known_repositories
+from sot_tui.git.outcomes.task_records import Outcome
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
 
-    from sot_tui.base.git.task_records import TaskRecord, TaskRecords
     from sot_tui.fleet.values.fleet import Fleet
+    from sot_tui.git.outcomes.task_records import TaskRecord, TaskRecords
 
 _OUTCOME_OF_PHASE = {Phase.LANDED: LANDED, Phase.REJECTED: REJECTED}
 _WORDS = {

@@ -14,12 +14,12 @@ from sot_tui.agents.occupant import AgentOrShellInFolder
 from sot_tui.base import about
 from sot_tui.base.errors import RefusedError, describe_error
 from sot_tui.base.json_values import decode_value, encode_value
-from sot_tui.work import project
+from sot_tui.git import project
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from sot_tui.work.merges.context import MergeStage
+    from sot_tui.git.merges.context import MergeStage
 
 _REPORT_SECS = 0.1
 _WAITING_REPORT_SECS = 1.0

@@ -5,7 +5,6 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.git.decisions import Decision
 from sot_tui.engine.client import AcceptTask, CommandOutcome, EventTopic, RejectTask, ReopenTask, StopAgentTerminal
 from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.git.status import GitStatusService
@@ -18,11 +17,12 @@ from sot_tui.fleet.lifecycle.phases import Cause, Phase
 from sot_tui.fleet.lifecycle.status import decide_agent_phase
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.turns.last_turn import mark_present
+from sot_tui.git.decisions.decisions import Decision
 
 if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.values.fleet import Fleet
-    from sot_tui.work.changes import GitSnapshot
+    from sot_tui.git.changes import GitSnapshot
 
 
 def find_task_agent(context: CommandContext, key: str) -> AgentView:

@@ -10,17 +10,17 @@ from sot_tui.engine.lifecycle.store import DecisionStore
 from sot_tui.fleet.checks.current import has_local_work
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.turns.last_turn import get_turn
-from sot_tui.work import checkout
-from sot_tui.work.checks.inputs import find_repository_without_git
-from sot_tui.work.decisions.recording import identify_repository
-from sot_tui.work.decisions.rejected import RejectedWorkFinder
+from sot_tui.git import checkout
+from sot_tui.git.checks.inputs import find_repository_without_git
+from sot_tui.git.decisions.recording import identify_repository
+from sot_tui.git.decisions.rejected import RejectedWorkFinder
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping
 
-    from sot_tui.base.git.decisions import DecidedWork, Decision
     from sot_tui.engine.core import EngineCore
     from sot_tui.fleet.agent_view import AgentView
+    from sot_tui.git.decisions.decisions import DecidedWork, Decision
 
 
 class FollowerTracker:

@@ -11,7 +11,7 @@ import os
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import SotError
-from sot_tui.caller import replying
+from sot_tui.client import replying
 from sot_tui.comm import questions
 from sot_tui.engine.client import EventTopic, ResumeRow
 from sot_tui.engine.commands import CommandContext

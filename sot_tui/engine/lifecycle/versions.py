@@ -11,7 +11,6 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import RefusedError, SotError, describe_error
-from sot_tui.base.git.status import GitStatus
 from sot_tui.engine.comm.home_scan import MessageFolderScanner
 from sot_tui.engine.features import add_service
 from sot_tui.engine.git.status import GitStatusService
@@ -22,16 +21,17 @@ from sot_tui.engine.turns.turn_numbers import TurnCounter
 from sot_tui.fleet.checks.current import has_local_work
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.turns.last_turn import get_turn, mark_present
-from sot_tui.work import changes
-from sot_tui.work.decisions import recording
+from sot_tui.git import changes
+from sot_tui.git.decisions import recording
+from sot_tui.git.status import GitStatus
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection
 
-    from sot_tui.base.git.decisions import DecidedWork, Decision
-    from sot_tui.base.git.turn_mark import TurnMark
+    from sot_tui.agents.sessions.turn_mark import TurnMark
     from sot_tui.engine.core import EngineCore
     from sot_tui.fleet.agent_view import AgentView
+    from sot_tui.git.decisions.decisions import DecidedWork, Decision
 
 PAUSE_SECS = 0.1
 

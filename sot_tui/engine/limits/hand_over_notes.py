@@ -15,7 +15,7 @@ from sot_tui.base import paths
 from sot_tui.base.text import sanitize_line, sanitize_lines
 from sot_tui.engine.terminals.conversation_excerpts import TASK_FILE, read_agent_conversation
 from sot_tui.fleet import labels
-from sot_tui.work import changes, git, summary
+from sot_tui.git import changes, git, summary
 
 if TYPE_CHECKING:
     from sot_tui.agents.transcripts.reading.entries import ConversationExcerpt

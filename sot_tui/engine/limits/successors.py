@@ -46,7 +46,7 @@ from sot_tui.fleet import labels
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values.states import State
-from sot_tui.work.reviews.reviewer_run import locate_agent
+from sot_tui.git.reviews.reviewer_run import locate_agent
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping

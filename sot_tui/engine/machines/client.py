@@ -15,7 +15,14 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Self, cast
 
 from sot_tui.base.errors import SotError
 from sot_tui.base.text import sanitize_line
-from sot_tui.caller import ancestry, user_check
+from sot_tui.client.machines import command_log, handshake
+from sot_tui.client.machines.status import (
+    ConnectionState,
+    LoginFailed,
+    MachineNeedsUpgrade,
+    MachineStatus,
+    MachineUnreachable,
+)
 from sot_tui.comm import names
 from sot_tui.engine.client import Command, TerminalUnavailable
 from sot_tui.engine.executors import GrowingThreadPool
@@ -26,21 +33,14 @@ from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
 from sot_tui.engine.window.window_client import CollectedReply, DaemonRefusal, RequestNotSent
 from sot_tui.fleet.values.engine import EngineRole
 from sot_tui.fleet.values.fleet import Fleet
-from sot_tui.wire.machines import command_log, handshake
-from sot_tui.wire.machines.status import (
-    ConnectionState,
-    LoginFailed,
-    MachineNeedsUpgrade,
-    MachineStatus,
-    MachineUnreachable,
-)
+from sot_tui.identity import ancestry, user_check
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
+    from sot_tui.client.machines.stored import RemoteMachine
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.client import TerminalViewer
-    from sot_tui.wire.machines.stored import RemoteMachine
 
 
 RECONNECT_PAUSES = (0.2, 1.0, 2.0, 4.0, 8.0, 15.0)

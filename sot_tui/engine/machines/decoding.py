@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING, Any
 from sot_tui.base import json_values
 from sot_tui.base.errors import SotError
 from sot_tui.base.text import sanitize_line
+from sot_tui.client.machines import untrusted
 from sot_tui.engine.client import TerminalUnavailable
 from sot_tui.engine.terminals import last_screen
-from sot_tui.wire.machines import untrusted
 
 if TYPE_CHECKING:
     from sot_tui.agents.sessions.session import Session

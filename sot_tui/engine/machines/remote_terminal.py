@@ -12,12 +12,12 @@ from typing import TYPE_CHECKING, Any, cast
 
 from sot_tui.base.errors import SotError
 from sot_tui.base.text import sanitize_line
+from sot_tui.client.machines import untrusted
+from sot_tui.client.machines.status import MachineUnreachable
 from sot_tui.engine.control_socket.ops.terminal_relay import PUSHED_SCREEN_ID, UNACKNOWLEDGED_SCREENS
 from sot_tui.engine.machines import decoding
 from sot_tui.engine.terminals.capsule import capsule_protocol
 from sot_tui.engine.terminals.capsule.capsule_client import CapsuleClient, CapsuleUnreachable
-from sot_tui.wire.machines import untrusted
-from sot_tui.wire.machines.status import MachineUnreachable
 
 if TYPE_CHECKING:
     from collections.abc import Iterable

@@ -11,21 +11,21 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any, NamedTuple, Self
 
 from sot_tui.base import json_values
+from sot_tui.client.machines import ssh, untrusted
+from sot_tui.client.machines.ssh import read_ssh_timeouts
+from sot_tui.client.machines.status import MachineUnreachable
 from sot_tui.engine.machines import decoding
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
 from sot_tui.engine.window.window_client import RequestNotSent, WindowClient
-from sot_tui.wire.machines import ssh, untrusted
-from sot_tui.wire.machines.ssh import read_ssh_timeouts
-from sot_tui.wire.machines.status import MachineUnreachable
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
     from subprocess import Popen
 
+    from sot_tui.client.machines.stored import RemoteMachine
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.executors import ThreadRunner
     from sot_tui.fleet.values.fleet import Fleet
-    from sot_tui.wire.machines.stored import RemoteMachine
 
 
 SILENCE_SECS = 10.0

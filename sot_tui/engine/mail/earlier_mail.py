@@ -14,8 +14,9 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base.clock import format_timestamp, parse_timestamp
 from sot_tui.base.errors import RefusedError, SotError
-from sot_tui.caller import operators, replying, routes, scratch
+from sot_tui.client import replying, routes
 from sot_tui.comm import cursor, frames, inbox, questions, registry
+from sot_tui.identity import operators, scratch
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping

@@ -21,9 +21,9 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.errors import UsageError
+from sot_tui.client import client as wire, endpoints, topology
+from sot_tui.client.links import FORWARD_GRACE_SECS, NOT_HERE
 from sot_tui.comm import frames, inbox, inbox_lock, mounts, names, registry
-from sot_tui.wire import client as wire, endpoints, topology
-from sot_tui.wire.links import FORWARD_GRACE_SECS, NOT_HERE
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping, Sequence

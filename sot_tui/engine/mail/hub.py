@@ -13,10 +13,10 @@ from itertools import count
 from typing import TYPE_CHECKING
 
 from sot_tui.base.text import sanitize_line
+from sot_tui.client import client as wire, links, topology
+from sot_tui.client.links import LinkDeliveryRefused, LinkDeliveryTimedOut, MessageDeliveredOverLink
 from sot_tui.comm import inbox_lock
 from sot_tui.engine.mail.filer import DeliveryRequest, InboxDeliveryFailure, InboxDeliverySuccess
-from sot_tui.wire import client as wire, links, topology
-from sot_tui.wire.links import LinkDeliveryRefused, LinkDeliveryTimedOut, MessageDeliveredOverLink
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence

@@ -15,20 +15,20 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base import runner
 from sot_tui.base.text import sanitize_line
+from sot_tui.client import client as wire, links, topology
 from sot_tui.engine.control_socket.ops import mail
 from sot_tui.engine.control_socket.ops.connection import PENDING_LIMIT, ConnectionDropped, PeerConnection
 from sot_tui.engine.control_socket.ops.request import InvalidRequestPayload
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.mail.filer import InboxDeliverer
 from sot_tui.engine.service_supervisor import cancel_and_wait
-from sot_tui.wire import client as wire, links, topology
 
 if TYPE_CHECKING:
     from asyncio.subprocess import Process
     from collections.abc import Callable, Mapping
 
+    from sot_tui.client.endpoints import SshEndpoint
     from sot_tui.comm.home import CommHome
-    from sot_tui.wire.endpoints import SshEndpoint
 
 GREETING_SECS = 30.0
 """Timeout for ssh to connect and for the hub to answer the hello."""

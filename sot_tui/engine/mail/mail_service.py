@@ -16,7 +16,8 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.text import sanitize_lines
-from sot_tui.caller import identity, routes
+from sot_tui.client import routes
+from sot_tui.client.local_engine import NOT_JOINED
 from sot_tui.comm import cursor, frames, inbox, inbox_pages, names, registry
 from sot_tui.engine.client import (
     BODY_CHARS,
@@ -36,7 +37,7 @@ from sot_tui.engine.mail.user_store import UserMailStore, open_user_store
 from sot_tui.fleet import unopened_mail
 from sot_tui.fleet.reading import scan
 from sot_tui.fleet.values.mail import InboxSummary, MailCountStatus
-from sot_tui.wire.local_engine import NOT_JOINED
+from sot_tui.identity import session_identity
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping, Sequence
@@ -158,12 +159,12 @@ class MailService:
         summary = f"Broadcast to {count} agent(s)."
         return BroadcastResult(not failed, summary, tuple(failed.values()), tuple(failed), reached)
 
-    def _verify_sender(self, target: str) -> identity.SessionIdentity | str:
+    def _verify_sender(self, target: str) -> session_identity.SessionIdentity | str:
         """Return the user's verified identity for sending mail, or a `FAILED ...` line with the reason."""
         if self.user is None:
             return f"FAILED -> {target}: you are not joined; nothing was sent"
         sender = operator.verify_user_address(self._home, self._environ, self.user)
-        error = identity.explain_why_cannot_send(sender)
+        error = session_identity.explain_why_cannot_send(sender)
         return f"FAILED -> {target}: {error}" if error else sender
 
     def read_inbox_page(self, command: ReadInbox) -> MessagePage:

@@ -19,7 +19,6 @@ from sot_tui.agents.channels import mail_signals
 from sot_tui.agents.definition import DAY_S
 from sot_tui.agents.sessions.session import BY_SERVER, BY_SIGNAL_FILE, Session
 from sot_tui.base import paths
-from sot_tui.caller import announced_mail
 from sot_tui.comm import inbox
 from sot_tui.engine.client import EventTopic
 from sot_tui.engine.mail.admission import admit_mail
@@ -29,6 +28,7 @@ from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
 from sot_tui.fleet import notice_policy
 from sot_tui.fleet.lifecycle.status import explain_why_mail_must_wait
 from sot_tui.fleet.roster import get_roster
+from sot_tui.identity import announced_mail
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping

@@ -11,10 +11,10 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.caller import identity, joining, operators
-from sot_tui.caller.identity import SessionIdentity, UserIdentityFileAndProject
 from sot_tui.comm import names, registry
 from sot_tui.engine.client import CommandOutcome
+from sot_tui.identity import joining, operators, session_identity
+from sot_tui.identity.session_identity import SessionIdentity, UserIdentityFileAndProject
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -41,7 +41,7 @@ def get_user_identity(home: CommHome, environ: Mapping[str, str], configured_han
         # Use the real path, so that the same folder reached through a symlink is the same project.
         UserIdentityFileAndProject(
             f"{home.session_identity_files_folder}/{operators.PREFIX}{host_part}.txt",
-            identity.build_project_for_folder(home.disk.real_path(home.path)),
+            session_identity.build_project_for_folder(home.disk.real_path(home.path)),
         ),
     )
 
@@ -80,4 +80,4 @@ def remove_offline_address(
 
 def verify_user_address(home: CommHome, environ: Mapping[str, str], operator: UserMailIdentity) -> SessionIdentity:
     """Verify the user's mail address before a send. The returned identity has a `refusal` if that fails."""
-    return identity.resolve_identity(home, environ, home.path, operator.pin)
+    return session_identity.resolve_identity(home, environ, home.path, operator.pin)

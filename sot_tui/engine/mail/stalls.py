@@ -13,7 +13,6 @@ from typing import TYPE_CHECKING
 from sot_tui.agents import abilities
 from sot_tui.agents.channels import mail_signals
 from sot_tui.agents.sessions.session import INTERRUPTED
-from sot_tui.caller import announced_mail
 from sot_tui.engine.mail import failed_polls, waking
 from sot_tui.engine.terminals.capsule.capsule_client import CapsuleUnreachable
 from sot_tui.engine.terminals.editors import has_editor_open
@@ -23,6 +22,7 @@ from sot_tui.fleet.lifecycle.waits import NO_PLACE
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.terminals import LOADING
 from sot_tui.fleet.values.mail import MailNoticeFailure
+from sot_tui.identity import announced_mail
 from sot_tui.wake import input_box, intake, leftovers, policy, prompt
 
 if TYPE_CHECKING:

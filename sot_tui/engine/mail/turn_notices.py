@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple
 
-from sot_tui.caller import announced_mail
+from sot_tui.identity import announced_mail
 
 if TYPE_CHECKING:
     from sot_tui.agents.adapters.server import AgentServer

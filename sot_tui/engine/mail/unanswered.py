@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from sot_tui.agents import catalog
 from sot_tui.base.clock import is_within
 from sot_tui.base.errors import SotError
-from sot_tui.caller import replying
+from sot_tui.client import replying
 from sot_tui.comm import questions
 from sot_tui.engine.service_supervisor import wait_for_next_poll
 from sot_tui.fleet.evidence import SETTLE_SECS

@@ -16,7 +16,6 @@ from typing import TYPE_CHECKING, NamedTuple
 from sot_tui.agents.input_boxes import SHELL_MODE
 from sot_tui.base.clock import parse_timestamp
 from sot_tui.base.errors import UnreadableError
-from sot_tui.caller import announced_mail as marks
 from sot_tui.comm import inbox, registry
 from sot_tui.comm.registry_json import Registry
 from sot_tui.engine.client import InboxMessage, MessageKind, YesNoUnknown
@@ -29,6 +28,7 @@ from sot_tui.engine.terminals.observation import build_terminal_observation
 from sot_tui.engine.terminals.row import FINAL_PHASES, Row, TerminalPhase, TerminalRequestRefused
 from sot_tui.fleet import mail_notice_failures
 from sot_tui.fleet.values.mail import MailNoticeFailure
+from sot_tui.identity import announced_mail as marks
 from sot_tui.wake import policy, prompt
 from sot_tui.wake.attempt import (
     EndWakeAttemptStep,

@@ -1,6 +1,6 @@
 """Looks once a minute whether each combined pull request has landed, and at once when GitHub says that it has ended.
 
-The merge worker fetches and cleans up (`work/pulls/combined/following.py`), so stopping the engine interrupts neither.
+The merge worker fetches and cleans up (`git/pulls/combined/following.py`), so stopping the engine interrupts neither.
 """
 
 from __future__ import annotations
@@ -16,14 +16,14 @@ from sot_tui.engine.pulls.polling import CHECK_SECS, PullRequestPoller
 from sot_tui.engine.service_supervisor import wait_for_next_poll
 from sot_tui.engine.sessions.session_watch import create_session_watcher
 from sot_tui.engine.terminals.services import TerminalServices
-from sot_tui.pulls.values import OPEN, RequestEnd
-from sot_tui.work.pulls.tracking import POLL_INTERVAL_S
+from sot_tui.git.pulls.tracking import POLL_INTERVAL_S
+from sot_tui.git.pulls.values import OPEN, RequestEnd
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from sot_tui.engine.core import EngineCore
-    from sot_tui.pulls.values import CombinedRequest
+    from sot_tui.git.pulls.values import CombinedRequest
 
 
 class CombinedRequestFollower:

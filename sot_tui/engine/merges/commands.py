@@ -7,7 +7,6 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import RefusedError, SotError, describe_error
-from sot_tui.base.git.landing import RESUME_HINT, RESUMES_LABEL
 from sot_tui.engine import event_log
 from sot_tui.engine.checks.merged_tasks import MergedTaskTracker
 from sot_tui.engine.checks.store import CheckStore
@@ -44,13 +43,14 @@ from sot_tui.fleet.merges import MergeState
 from sot_tui.fleet.planned.commit_subject import make_task_subject
 from sot_tui.fleet.planned.task_folders import read_task_folders
 from sot_tui.fleet.roster import get_roster
+from sot_tui.git import git, removal, worktrees
+from sot_tui.git.left_out_files import LeftOutFiles
+from sot_tui.git.merges.context import MergeFailureReason
+from sot_tui.git.merges.pending.expectation import RESUME_HINT, RESUMES_LABEL
+from sot_tui.git.pulls.cache import PullRequestCache
+from sot_tui.git.pulls.values import RequestEnd
+from sot_tui.git.working_copy import approval
 from sot_tui.history.work_in_log import find_editors, read_reported_result
-from sot_tui.pulls.cache import PullRequestCache
-from sot_tui.pulls.values import RequestEnd
-from sot_tui.work import git, removal, worktrees
-from sot_tui.work.left_out_files import LeftOutFiles
-from sot_tui.work.merges.context import MergeFailureReason
-from sot_tui.work.working_copy import approval
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

@@ -1,4 +1,4 @@
-"""Turns a stored merge or undo back into a plan for `work/merges/` to execute, in the worker process.
+"""Turns a stored merge or undo back into a plan for `git/merges/` to execute, in the worker process.
 
 When a queued merge starts, it is planned again, and runs only if the new plan matches what the user confirmed. A merge
 is safe to retry, and is never made twice. If the first attempt already committed the agent's uncommitted files (called
@@ -12,15 +12,15 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import RefusedError, SotError
-from sot_tui.base.git.landing import NO_COMMITS
-from sot_tui.pulls.cache import PullRequestCache
+from sot_tui.git import git
+from sot_tui.git.merges import landing, locking, plan as plans, planning, records, steps, uncommitted, undo
+from sot_tui.git.merges.context import MergeContext, MergeResult, MergeStoppedError
+from sot_tui.git.merges.pending.expectation import NO_COMMITS
+from sot_tui.git.merges.upstream import UpstreamFetcher
+from sot_tui.git.pulls.cache import PullRequestCache
+from sot_tui.git.pulls.combined import sending
+from sot_tui.git.remove_worktree import RemovalConsent
 from sot_tui.servers.undoing import undo_landing
-from sot_tui.work import git
-from sot_tui.work.merges import landing, locking, plan as plans, planning, records, steps, uncommitted, undo
-from sot_tui.work.merges.context import MergeContext, MergeResult, MergeStoppedError
-from sot_tui.work.merges.upstream import UpstreamFetcher
-from sot_tui.work.pulls.combined import sending
-from sot_tui.work.remove_worktree import RemovalConsent
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence

@@ -23,23 +23,24 @@ from sot_tui.engine.command_types.merges import (
 )
 from sot_tui.engine.outcomes.missing_folders import explain_missing_folder
 from sot_tui.fleet.queries.branch_titles import replace_branches
-from sot_tui.pulls.cache import PullRequestCache
-from sot_tui.work import gh, git, offering, worktrees
-from sot_tui.work.checks.inputs import find_unapproved_command
-from sot_tui.work.left_out_files import has_files_to_commit
-from sot_tui.work.merges import cleanup, messages, order, passed_trees, plan as plans, planning, undo, wording
-from sot_tui.work.merges.upstream import UpstreamFetcher
-from sot_tui.work.pulls.combined import following
-from sot_tui.work.pulls.combined.plan import explain_unseen_work, group_by_target, plan_combined_request, uses_gh
-from sot_tui.work.remove_worktree import RemovalConsent
-from sot_tui.work.reviews.store import ReviewStore
+from sot_tui.git import gh, git, worktrees
+from sot_tui.git.checks.inputs import find_unapproved_command
+from sot_tui.git.left_out_files import has_files_to_commit
+from sot_tui.git.merges import cleanup, messages, order, passed_trees, plan as plans, planning, undo, wording
+from sot_tui.git.merges.pending import offering
+from sot_tui.git.merges.upstream import UpstreamFetcher
+from sot_tui.git.pulls.cache import PullRequestCache
+from sot_tui.git.pulls.combined import following
+from sot_tui.git.pulls.combined.plan import explain_unseen_work, group_by_target, plan_combined_request, uses_gh
+from sot_tui.git.remove_worktree import RemovalConsent
+from sot_tui.git.reviews.store import ReviewStore
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
     from sot_tui.agents.occupant import AgentOrShellInFolder
     from sot_tui.comm.home import CommHome
-    from sot_tui.work.merges.plan import MergePlan
+    from sot_tui.git.merges.plan import MergePlan
 
 
 class AgentToMerge(NamedTuple):

@@ -17,7 +17,6 @@ from typing import TYPE_CHECKING, Any
 
 from sot_tui.agents.channels.commit_note import send_commit_notes
 from sot_tui.base.errors import RefusedError, SotError
-from sot_tui.base.git.offers import read_offers
 from sot_tui.base.json_values import decode_value
 from sot_tui.engine.client import ConfirmedMergeRequest, EventTopic, MarkTurnSeen
 from sot_tui.engine.commands import CommandContext
@@ -35,14 +34,15 @@ from sot_tui.fleet.queries import branch_titles
 from sot_tui.fleet.queries.checkout_agents import list_authors
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.turns.last_turn import mark_present
-from sot_tui.work.merges.context import MergeResult, MergeStage
+from sot_tui.git.merges.context import MergeResult, MergeStage
+from sot_tui.git.merges.pending.offers import read_offers
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 
     from sot_tui.engine.core import EngineCore
     from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.pulls.values import RequestEnd
+    from sot_tui.git.pulls.values import RequestEnd
 
 MAX_FINISHED_MERGES = 50
 """How many finished merges stay listed. Failures that the user has not dealt with are kept in addition."""

@@ -15,7 +15,7 @@ from sot_tui.fleet.merges import find_unresolved_merge
 from sot_tui.fleet.planned.conditions import NEXT_TURN, NOW, StartCondition
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.turns.last_turn import get_turn
-from sot_tui.work.conflicts.send_back import ReturningTask, prepare_round
+from sot_tui.git.conflicts.send_back import ReturningTask, prepare_round
 
 if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView

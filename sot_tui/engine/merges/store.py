@@ -11,7 +11,7 @@ from sot_tui.base.errors import RefusedError, UnreadableError
 from sot_tui.engine.command_types.merges import ConfirmedMergeRequest  # noqa: TC001  (decoding uses the annotations)
 from sot_tui.fleet.lifecycle.merge_file import open_merge_file
 from sot_tui.fleet.merges import MergeQueueEntry  # noqa: TC001  (as above)
-from sot_tui.work.merges.context import MergeFailureReason  # noqa: TC001  (as above)
+from sot_tui.git.merges.context import MergeFailureReason  # noqa: TC001  (as above)
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Mapping

@@ -24,9 +24,9 @@ from sot_tui.fleet.merges import find_unresolved_merge
 from sot_tui.fleet.overview import quote_title
 from sot_tui.fleet.queries.branch_titles import get_title, name_branch, name_tasks_in
 from sot_tui.fleet.roster import get_roster
-from sot_tui.work.decisions.obstacles import Remedy
-from sot_tui.work.merges import prompts
-from sot_tui.work.project_environment import find_checkout_above
+from sot_tui.git.decisions.obstacles import Remedy
+from sot_tui.git.merges import prompts
+from sot_tui.git.project_environment import find_checkout_above
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

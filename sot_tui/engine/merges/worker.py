@@ -12,20 +12,21 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.git.offers import Offer
 from sot_tui.base.json_values import decode_stored, decode_value
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.command_types.merges import PreviewMerges, UndoMerge
 from sot_tui.engine.jobs.worker_main import ProgressReporter, WorkerConnection, receive_and_run_one_task
 from sot_tui.engine.merges import execution, previews
 from sot_tui.engine.merges.store import MergeJob
-from sot_tui.pulls.values import CombinedRequest
-from sot_tui.work import offering, removal
-from sot_tui.work.decisions import chaining, obstacles
-from sot_tui.work.merges.context import MergeContext, MergeResult
-from sot_tui.work.outcomes import lost_folders
-from sot_tui.work.pulls.combined import following
-from sot_tui.work.remove_worktree import RemovalConsent
+from sot_tui.git import removal
+from sot_tui.git.decisions import chaining, obstacles
+from sot_tui.git.merges.context import MergeContext, MergeResult
+from sot_tui.git.merges.pending import offering
+from sot_tui.git.merges.pending.offers import Offer
+from sot_tui.git.outcomes import lost_folders
+from sot_tui.git.pulls.combined import following
+from sot_tui.git.pulls.values import CombinedRequest
+from sot_tui.git.remove_worktree import RemovalConsent
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

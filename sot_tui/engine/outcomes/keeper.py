@@ -7,10 +7,6 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.base.errors import SotError, describe_error
-from sot_tui.base.git import known_repositories
-from sot_tui.base.git.check import CheckState
-from sot_tui.base.git.folder_ids import read_folder_id
-from sot_tui.base.git.task_records import Outcome, read_task_records
 from sot_tui.base.program import shell_quote
 from sot_tui.fleet import labels
 from sot_tui.fleet.checks.morning import read_cost
@@ -18,21 +14,24 @@ from sot_tui.fleet.lifecycle.records import MissingFolder
 from sot_tui.fleet.planned.task_list import fingerprint
 from sot_tui.fleet.turns.last_turn import get_turn
 from sot_tui.fleet.values.states import State
-from sot_tui.work import worktrees
-from sot_tui.work.changes import fingerprint_file
-from sot_tui.work.checks.inputs import find_repository_without_git
-from sot_tui.work.outcomes import judging, lost_folders, recording
-from sot_tui.work.outcomes.recording import TaskLabel
-from sot_tui.work.project_environment import find_checkout_above
+from sot_tui.git import worktrees
+from sot_tui.git.changes import fingerprint_file
+from sot_tui.git.checks.check import CheckState
+from sot_tui.git.checks.inputs import find_repository_without_git
+from sot_tui.git.outcomes import judging, known_repositories, lost_folders, recording
+from sot_tui.git.outcomes.folder_ids import read_folder_id
+from sot_tui.git.outcomes.recording import TaskLabel
+from sot_tui.git.outcomes.task_records import Outcome, read_task_records
+from sot_tui.git.project_environment import find_checkout_above
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
     from sot_tui.base.clock import Clock
-    from sot_tui.base.git.task_records import TaskRecord
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.planned.task_file import StoredTask, TaskFileContents
     from sot_tui.fleet.values.fleet import Fleet
+    from sot_tui.git.outcomes.task_records import TaskRecord
 
 RETRY_SECS = 60.0
 """How long it takes until a worktree that could not be recorded is tried again."""

@@ -19,7 +19,7 @@ def explain_missing_folder(folder: str) -> str | None:
     """Return a sentence that says how to get a deleted worktree back, if that is possible. It may run git."""
     if os.path.isdir(folder):
         return None
-    from sot_tui.work.outcomes import way_back  # noqa: PLC0415  (not needed to draw the first list)
+    from sot_tui.git.outcomes import way_back  # noqa: PLC0415  (not needed to draw the first list)
 
     way = way_back.find_way_back(folder)
     if way is None:
@@ -51,8 +51,8 @@ class UnrecordedLosses:
 
 
 def _adopt(folder: str, *, has_terminal: bool) -> None:
-    from sot_tui.work.outcomes import lost_folders, unrecorded, way_back  # noqa: PLC0415  (as above)
-    from sot_tui.work.outcomes.arrival import WorkArrival  # noqa: PLC0415  (as above)
+    from sot_tui.git.outcomes import lost_folders, unrecorded, way_back  # noqa: PLC0415  (as above)
+    from sot_tui.git.outcomes.arrival import WorkArrival  # noqa: PLC0415  (as above)
 
     way = None if lost_folders.find_lost_task_in(folder) else way_back.find_way_back(folder)
     if way is None or not way.record.origin:

@@ -11,7 +11,6 @@ from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.installed import find_installed_program
 from sot_tui.agents.permission_modes import EDITS_AND_CHECK, SANDBOX, USUAL
 from sot_tui.base.errors import RefusedError
-from sot_tui.caller import start_defaults
 from sot_tui.engine.planned import usual_way
 from sot_tui.engine.terminals import launch, sandboxing
 from sot_tui.engine.terminals.environment import agent_accounts
@@ -19,8 +18,9 @@ from sot_tui.fleet.planned import guards
 from sot_tui.fleet.planned.agents import TaskAgent, name_agent
 from sot_tui.fleet.planned.task_file import StoredTask
 from sot_tui.fleet.planned.warnings import agents as warnings
-from sot_tui.work.checks.inputs import read_approved_check
-from sot_tui.work.confinement.system import SystemConfinement
+from sot_tui.git.checks.inputs import read_approved_check
+from sot_tui.git.confinement.system import SystemConfinement
+from sot_tui.spawn import start_defaults
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from sot_tui.fleet.planned.guards import UsualWay
     from sot_tui.fleet.planned.values import PlannedTask
     from sot_tui.fleet.planned.warnings.values import PlanWarning
-    from sot_tui.work.shell.agent_call import AgentCall
+    from sot_tui.git.shell.agent_call import AgentCall
 
 _TRIAL_KEPT_SECS = 60
 

@@ -9,11 +9,10 @@ from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog, permission_modes
 from sot_tui.agents.prompts.syntax import list_attachments
+from sot_tui.agents.sessions.turn_mark import TurnMark
 from sot_tui.base.config import SettingSource
 from sot_tui.base.errors import RefusedError, SotError, describe_error
-from sot_tui.base.git.turn_mark import TurnMark
 from sot_tui.base.text import sanitize_line
-from sot_tui.caller import start_defaults
 from sot_tui.engine.checks.base_trial import BaseTrials
 from sot_tui.engine.client import (
     CancelTask,
@@ -45,6 +44,7 @@ from sot_tui.fleet.planned.warnings import machine as machine_warnings
 from sot_tui.fleet.planned.warnings.agents import BROKEN_SANDBOX
 from sot_tui.fleet.planned.warnings.lists import is_doubt
 from sot_tui.fleet.usage import UsagePlan
+from sot_tui.spawn import start_defaults
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable, Mapping, Sequence

@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from sot_tui.fleet.planned.conditions import StartCondition
     from sot_tui.fleet.usage import UsagePlan
     from sot_tui.fleet.values.fleet import Fleet
-    from sot_tui.work.awaited import AwaitedWork, AwaitedWorkReader
+    from sot_tui.git.awaited import AwaitedWork, AwaitedWorkReader
 
 POLL_SECS = 2.0
 SETTLE_SECS = 10.0
@@ -204,7 +204,7 @@ class ConditionJudge:
 
     def _follow(self, condition: StartCondition, agent: AgentView | None) -> _Predecessor:
         """Return what git last said about a predecessor, and ask again in the background when that is due."""
-        from sot_tui.work.awaited import AwaitedWorkReader  # noqa: PLC0415  (not needed to draw the first list)
+        from sot_tui.git.awaited import AwaitedWorkReader  # noqa: PLC0415  (not needed to draw the first list)
 
         core = self._core
         now = self._clock.now()

@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING
 
 from sot_tui.agents.project_rules import AgentInProject, DeniedFiles
 from sot_tui.fleet.planned.warnings import project as warnings
-from sot_tui.work import git, ignored_files
-from sot_tui.work.working_copy import disposable
-from sot_tui.work.working_copy.instruction_files import list_untracked_instructions
+from sot_tui.git import git, ignored_files
+from sot_tui.git.working_copy import disposable
+from sot_tui.git.working_copy.instruction_files import list_untracked_instructions
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence

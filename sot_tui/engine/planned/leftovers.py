@@ -16,7 +16,7 @@ from sot_tui.agents import catalog
 from sot_tui.base import processes
 from sot_tui.base.process_proof import UNREADABLE_FIELD
 from sot_tui.base.text import sanitize_line
-from sot_tui.work.git import SETUP_VARIABLE
+from sot_tui.git.git import SETUP_VARIABLE
 
 if TYPE_CHECKING:
     from collections.abc import Iterable

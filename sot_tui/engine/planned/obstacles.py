@@ -18,9 +18,9 @@ from sot_tui.fleet.planned.warnings import (
 )
 from sot_tui.fleet.terminals import ACTIVE_PHASES
 from sot_tui.fleet.values.registry import RegistryReadStatus
+from sot_tui.git import copies
+from sot_tui.git.working_copy import question
 from sot_tui.setup import services
-from sot_tui.work import copies
-from sot_tui.work.working_copy import question
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping

@@ -5,7 +5,7 @@ from __future__ import annotations
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, NamedTuple
 
-from sot_tui.base.git.turn_mark import TurnMark
+from sot_tui.agents.sessions.turn_mark import TurnMark
 from sot_tui.fleet.planned import readiness
 from sot_tui.fleet.planned.values import STARTING_NOTE
 from sot_tui.fleet.roster import get_roster

@@ -11,7 +11,6 @@ from sot_tui.agents.prompts.prompt_file import read_prompt_file
 from sot_tui.base.errors import RefusedError, UsageError
 from sot_tui.base.task_text import make_unique, make_worktree_name
 from sot_tui.base.user_input import resolve_typed_path
-from sot_tui.caller import identity
 from sot_tui.engine.planned import offline
 from sot_tui.engine.planned.earlier import EarlierTasks
 from sot_tui.engine.planned.lacking_files import LackingFiles
@@ -24,9 +23,10 @@ from sot_tui.fleet.planned.conditions import AFTER, IN_TURN, StartCondition
 from sot_tui.fleet.planned.task_list import NESTINGS, RUNS, ListReport, TaskList, begins_with_command, quote_command
 from sot_tui.fleet.planned.values import PlannedTask, check_limits
 from sot_tui.fleet.planned.warnings import lists as list_warnings
-from sot_tui.work import git, worktrees
-from sot_tui.work.branches import start_point
-from sot_tui.work.outcomes import judging
+from sot_tui.git import git, worktrees
+from sot_tui.git.branches import start_point
+from sot_tui.git.outcomes import judging
+from sot_tui.identity import session_identity
 
 if TYPE_CHECKING:
     from collections.abc import Container, Mapping, Sequence
@@ -67,7 +67,7 @@ def draft_plan(core: EngineCore, environ: Mapping[str, str], request: PlanTasks,
     if refused := start_checks.check_folder_path_valid(root):
         raise RefusedError(refused.message)
     request = replace(request, root=os.path.realpath(root))
-    top = identity.find_project(core.home, {}, request.root).folder
+    top = session_identity.find_project(core.home, {}, request.root).folder
     listed = [ReadTask(*task) for task in request.tasks]
     warnings = []
     report = None

@@ -6,7 +6,7 @@ import asyncio
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import RefusedError, SotError
-from sot_tui.caller import routes
+from sot_tui.client import routes
 from sot_tui.engine.checks.service import CheckService
 from sot_tui.engine.client import CommandOutcome, DeclineProposal, EventTopic
 from sot_tui.engine.comm.home_scan import MessageFolderScanner

@@ -13,7 +13,6 @@ from typing import TYPE_CHECKING
 from sot_tui.agents import custom_agents
 from sot_tui.agents.sessions.session import BY_SERVER, Session
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.git.check import TurnEnd
 from sot_tui.engine.checks.service import CheckService
 from sot_tui.engine.client import EventTopic
 from sot_tui.engine.planned import leftovers
@@ -31,6 +30,7 @@ from sot_tui.fleet.lifecycle.facts import has_readable_conversation
 from sot_tui.fleet.lifecycle.status import decide_agent_phase
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.turns.last_turn import get_turn
+from sot_tui.git.checks.check import TurnEnd
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -31,13 +31,13 @@ from sot_tui.engine.terminals.starting import start_terminal
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.planned.task_file import FAILED, RUNNING, WAITING
 from sot_tui.fleet.user_marks import UserPreferencesFile
+from sot_tui.git import git, worktrees
+from sot_tui.git.branches import refs
+from sot_tui.git.checks.inputs import read_approved_check
+from sot_tui.git.checks.stray_files import remember_main_checkout
+from sot_tui.git.outcomes import recording
+from sot_tui.git.timed_process import GitReader
 from sot_tui.hooks import task_briefing
-from sot_tui.work import git, worktrees
-from sot_tui.work.branches import refs
-from sot_tui.work.checks.inputs import read_approved_check
-from sot_tui.work.checks.stray_files import remember_main_checkout
-from sot_tui.work.outcomes import recording
-from sot_tui.work.timed_process import GitReader
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

@@ -7,12 +7,12 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.git.check import CheckState
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.planned import task_file
 from sot_tui.fleet.planned.siblings import list_siblings
 from sot_tui.fleet.planned.task_file import RUNNING, STARTING, KeptEnvironment, StoredTask, TaskFileContents
 from sot_tui.fleet.planned.task_list import fingerprint
+from sot_tui.git.checks.check import CheckState
 
 if TYPE_CHECKING:
     from collections.abc import Container, Iterable, Mapping

@@ -9,22 +9,22 @@ from sot_tui.agents import arguments, catalog, custom_agents
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.permission_modes import SANDBOX, USUAL
 from sot_tui.base.errors import RefusedError, SotError
-from sot_tui.caller import start_defaults
 from sot_tui.engine.machines.caller_environments import CallerEnvironmentResolver
 from sot_tui.fleet.planned.agents import has_new_mode_argument
 from sot_tui.fleet.planned.guards import UsualWay
+from sot_tui.spawn import start_defaults
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
     from sot_tui.agents.definition import AgentDefinition
-    from sot_tui.caller.start_defaults import LastUsedAgentAndArguments
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.client import PlanTasks
     from sot_tui.engine.commands import CommandContext
     from sot_tui.engine.terminals.environment.agent_shell import AgentShell
     from sot_tui.fleet.planned.proposals import Proposal
-    from sot_tui.work.shell.agent_call import AgentCall
+    from sot_tui.git.shell.agent_call import AgentCall
+    from sot_tui.spawn.start_defaults import LastUsedAgentAndArguments
 
 
 def is_guarded(table: AgentDefinition, call: AgentCall, argv: Sequence[str], project: str) -> bool | None:

@@ -16,7 +16,7 @@ from sot_tui.engine.client import CompleteWord, Completion, Completions
 from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.prompts.attaching import Addressee, find_addressee
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
-from sot_tui.work import file_search, gh
+from sot_tui.git import file_search, gh
 
 if TYPE_CHECKING:
     from sot_tui.engine.core import EngineCore

@@ -5,8 +5,8 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, NamedTuple
 
+from sot_tui.agents.sessions.turn_mark import TurnMark  # noqa: TC001  (decoding uses it)
 from sot_tui.base import paths
-from sot_tui.base.git.turn_mark import TurnMark  # noqa: TC001  (decoding uses it)
 from sot_tui.base.json_file import JsonFile
 from sot_tui.base.json_values import decode_stored, encode_value
 from sot_tui.fleet.agent_keys import parse_terminal_id

@@ -32,7 +32,7 @@ from sot_tui.engine.outcomes.missing_folders import refuse_if_folder_is_lost
 from sot_tui.engine.pulls.polling import PullRequestPoller
 from sot_tui.engine.service_supervisor import wait_for_event
 from sot_tui.fleet.roster import get_roster
-from sot_tui.pulls.cache import PullRequestCache
+from sot_tui.git.pulls.cache import PullRequestCache
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping

@@ -21,17 +21,17 @@ from sot_tui.engine.git.status import GitStatusService
 from sot_tui.engine.service_supervisor import wait_for_next_poll
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.turns.events import Turn
-from sot_tui.pulls.cache import CachedRepositoryPullRequests, PullRequestCacheContents
-from sot_tui.pulls.values import CLOSED
-from sot_tui.work import gh
-from sot_tui.work.pulls import matching, tracking
+from sot_tui.git import gh
+from sot_tui.git.pulls import matching, tracking
+from sot_tui.git.pulls.cache import CachedRepositoryPullRequests, PullRequestCacheContents
+from sot_tui.git.pulls.values import CLOSED
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from sot_tui.engine.core import EngineCore
-    from sot_tui.work.changes import GitSnapshot
-    from sot_tui.work.checkout import Checkout
+    from sot_tui.git.changes import GitSnapshot
+    from sot_tui.git.checkout import Checkout
 
 CHECK_SECS = 2.0
 """How often to check whether the cache has changed or a request is due."""

@@ -25,13 +25,13 @@ from sot_tui.engine.command_types.pulls import (
     RunPlannedPullRequestStep,
 )
 from sot_tui.engine.jobs.worker_main import ProgressReporter, WorkerConnection, receive_and_run_one_task
-from sot_tui.work import checkout
-from sot_tui.work.merges.context import MergeContext
-from sot_tui.work.pulls import description, feedback, steps, wording
-from sot_tui.work.pulls.plan import PullRequestPlan, PullRequestStep, plan_pull_request
-from sot_tui.work.pulls.remotes import NotOnGitHubError
-from sot_tui.work.pulls.tracking import PullRequestTracker
-from sot_tui.work.working_copy import approval
+from sot_tui.git import checkout
+from sot_tui.git.merges.context import MergeContext
+from sot_tui.git.pulls import description, feedback, steps, wording
+from sot_tui.git.pulls.plan import PullRequestPlan, PullRequestStep, plan_pull_request
+from sot_tui.git.pulls.remotes import NotOnGitHubError
+from sot_tui.git.pulls.tracking import PullRequestTracker
+from sot_tui.git.working_copy import approval
 
 _MAX_SUBJECT_CHARS = 200
 

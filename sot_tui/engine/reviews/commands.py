@@ -35,7 +35,7 @@ from sot_tui.engine.git.status import GitStatusService
 from sot_tui.engine.outcomes.missing_folders import explain_missing_folder, refuse_if_folder_is_lost
 from sot_tui.engine.reviews.reviewers import ReviewerService
 from sot_tui.engine.reviews.service import ReviewService
-from sot_tui.work.working_copy import isolation, question
+from sot_tui.git.working_copy import isolation, question
 
 
 @command_handler(RefreshGitStatus, rescan=False)

@@ -9,9 +9,9 @@ from sot_tui.agents.definition import expand_home
 from sot_tui.agents.installed import find_installed_program
 from sot_tui.base import processes
 from sot_tui.base.errors import RefusedError
-from sot_tui.caller import start_defaults
 from sot_tui.engine.terminals.environment import agent_accounts, agent_environment, agent_shell
-from sot_tui.work.project_environment import strip_other_project_variables
+from sot_tui.git.project_environment import strip_other_project_variables
+from sot_tui.spawn import start_defaults
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.terminals.row import Row
     from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.work.reviews.reviewer_run import ReviewTask
+    from sot_tui.git.reviews.reviewer_run import ReviewTask
 
 
 def plan_start(

@@ -16,7 +16,6 @@ from sot_tui.agents.sessions.session import REVIEW_COPIES
 from sot_tui.agents.transcripts.reading.entries import PROMPT
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError, SotError, describe_error
-from sot_tui.base.git.check import CheckState
 from sot_tui.base.json_file import JsonFile
 from sot_tui.base.json_values import encode_value
 from sot_tui.engine.checks.store import CheckStore
@@ -34,9 +33,10 @@ from sot_tui.fleet.checks.current import get_current_check
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status import reviews
 from sot_tui.fleet.status.reviews import AFTER_CHECK, DONE, FAILED, NO_REVIEW, RUNNING, AgentReview
-from sot_tui.work.reviews.comments import format_findings
-from sot_tui.work.reviews.reviewer_run import ReviewResult, ReviewTask
-from sot_tui.work.reviews.store import ReviewStore
+from sot_tui.git.checks.check import CheckState
+from sot_tui.git.reviews.comments import format_findings
+from sot_tui.git.reviews.reviewer_run import ReviewResult, ReviewTask
+from sot_tui.git.reviews.store import ReviewStore
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping

@@ -19,17 +19,17 @@ from sot_tui.engine.features import add_service
 from sot_tui.engine.git.status import GitStatusService
 from sot_tui.engine.mail.user_store import open_user_store
 from sot_tui.engine.service_supervisor import wait_for_event
-from sot_tui.work import checkout
-from sot_tui.work.reviews.comments import format_comments
-from sot_tui.work.reviews.objects import ReviewDiffReader
-from sot_tui.work.reviews.store import ReviewStore, list_reviews_of_removed_worktrees
-from sot_tui.work.reviews.values import ReviewedVersion
+from sot_tui.git import checkout
+from sot_tui.git.reviews.comments import format_comments
+from sot_tui.git.reviews.objects import ReviewDiffReader
+from sot_tui.git.reviews.store import ReviewStore, list_reviews_of_removed_worktrees
+from sot_tui.git.reviews.values import ReviewedVersion
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from sot_tui.engine.client import ReadDiff, ReadFileLinesForDiff
-    from sot_tui.work.changes import GitSnapshot
+    from sot_tui.git.changes import GitSnapshot
 
 
 SWEEP_SECS = 60.0

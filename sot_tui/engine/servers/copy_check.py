@@ -50,8 +50,8 @@ class CopyCheck:
 
 
 def _list_servers(folder: str) -> list[str]:
+    from sot_tui.git import git  # noqa: PLC0415  (as above)
     from sot_tui.servers import outcomes  # noqa: PLC0415  (not needed to draw the first list)
-    from sot_tui.work import git  # noqa: PLC0415  (as above)
 
     with suppress(SotError, OSError, ValueError):  # the plan says what is wrong with its folder
         return outcomes.list_servers_with_open_tasks(git.find_common_git_folder(folder))

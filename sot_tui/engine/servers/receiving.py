@@ -29,7 +29,7 @@ from sot_tui.engine.merges.queue import MergeQueue
 from sot_tui.engine.outcomes.tracker import OutcomeTracker
 from sot_tui.engine.servers.launcher import run_in_worker
 from sot_tui.fleet import labels, occupants
-from sot_tui.work.copies import ProjectCopy
+from sot_tui.git.copies import ProjectCopy
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -30,10 +30,10 @@ from sot_tui.engine.client import (
 )
 from sot_tui.engine.jobs.worker_main import WorkerConnection, receive_and_run_one_task
 from sot_tui.engine.servers.forwarding import forward_plan
+from sot_tui.git.merges.context import MergeContext
 from sot_tui.servers import plan_warnings, proposing, receiving, secrets, sending
 from sot_tui.servers.connection import Server
 from sot_tui.servers.fetching import FetchedOffer
-from sot_tui.work.merges.context import MergeContext
 
 
 def _run_command(engine: WorkerConnection, task: dict[str, Any]) -> object:

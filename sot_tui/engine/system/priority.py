@@ -8,12 +8,12 @@ from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog
 from sot_tui.base import processes
-from sot_tui.base.git.check import CheckState
 from sot_tui.engine.features import add_service
 from sot_tui.engine.terminals.agent_processes import find_agent_pid
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values.states import State
-from sot_tui.work import priority
+from sot_tui.git import priority
+from sot_tui.git.checks.check import CheckState
 
 if TYPE_CHECKING:
     from collections.abc import Callable

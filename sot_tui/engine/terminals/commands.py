@@ -16,8 +16,6 @@ from sot_tui.agents import abilities, catalog, conversations
 from sot_tui.agents.installed import AgentUnavailable
 from sot_tui.base import paths, processes
 from sot_tui.base.errors import RefusedError
-from sot_tui.caller import identity, spawning
-from sot_tui.caller.handle_owners import AddressOwnerLookup
 from sot_tui.comm import names, registry
 from sot_tui.engine.client import CommandOutcome, CreateRow, EventTopic, SetPromptQueuePaused, StartRowResult
 from sot_tui.engine.command_types import terminals as command_types
@@ -34,6 +32,9 @@ from sot_tui.engine.terminals.starting import build_refusal_result, log_warnings
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.terminals import ENDED_BY_USER
+from sot_tui.identity import session_identity
+from sot_tui.identity.handle_owners import AddressOwnerLookup
+from sot_tui.spawn import spawning
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
@@ -255,7 +256,7 @@ def validate_and_fill_resume_request(
     accounts = {
         os.path.realpath(folder): name for name, folder in catalog.list_account_folders(definition, environ).items()
     }
-    project = identity.find_project(home, {}, request.root)
+    project = session_identity.find_project(home, {}, request.root)
     entries = registry.read_registry(home)
     handle = ""
     if not (request.worktree or request.shares_folder) and not isinstance(entries, registry.RegistryReadFailed):
@@ -285,7 +286,7 @@ def _find_terminal_to_restart(
     past = request.past
     if past is None or past.fork or request.worktree:
         return None
-    terminals = sharing.list_terminals_in(present, identity.find_project(home, {}, request.root).root)
+    terminals = sharing.list_terminals_in(present, session_identity.find_project(home, {}, request.root).root)
     return sharing.find_ended_terminal_of_conversation(home, environ, terminals, request.agent, past.id)
 
 

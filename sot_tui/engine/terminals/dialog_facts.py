@@ -15,13 +15,13 @@ from typing import TYPE_CHECKING, Any
 from sot_tui.agents import catalog
 from sot_tui.base.clock import Timestamp, parse_timestamp
 from sot_tui.base.text import MAX_LINE_CHARS
-from sot_tui.caller import entry_updates
 from sot_tui.comm import facts, registry
 from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.engine.client import EventTopic
 from sot_tui.fleet import from_registry
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values.registry import RegistryEntry, RegistryReadStatus
+from sot_tui.identity import entry_updates
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -39,13 +39,13 @@ from sot_tui.engine.terminals.environment.agent_environment import (
     get_helper_scripts_folder,
 )
 from sot_tui.engine.terminals.resume import forks, resuming
+from sot_tui.git import earlier_changes, project_environment
+from sot_tui.git.confinement import marks
+from sot_tui.git.shell.running import COMMANDS_VARIABLE
+from sot_tui.git.working_copy import setup_command
+from sot_tui.git.working_copy.environment import find_working_copy
 from sot_tui.hooks import install_targets, row_setup, task_briefing
 from sot_tui.setup import scripts
-from sot_tui.work import earlier_changes, project_environment
-from sot_tui.work.confinement import marks
-from sot_tui.work.shell.running import COMMANDS_VARIABLE
-from sot_tui.work.working_copy import setup_command
-from sot_tui.work.working_copy.environment import find_working_copy
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

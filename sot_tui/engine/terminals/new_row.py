@@ -1,6 +1,6 @@
 """Plans a new terminal: names it after its project and picks a free mail address.
 
-The naming rules are in `caller.spawning` (NAM-02, NAM-17). A label that reads like a task is refused, and so is an
+The naming rules are in `spawn.spawning` (NAM-02, NAM-17). A label that reads like a task is refused, and so is an
 address that is already in the registry. A shell or a plain command gets no address and is not announced, because it
 counts as an agent session only once a program in it registers. These functions read the disk and the registry, so call
 them in a thread.
@@ -19,8 +19,6 @@ from sot_tui.base import real_paths
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import SotError
 from sot_tui.base.paths import split_worktree_path
-from sot_tui.caller import identity, spawning, start_defaults
-from sot_tui.caller.handle_owners import AddressOwnerLookup
 from sot_tui.comm import names, registry
 from sot_tui.engine.command_types.terminals import (
     FOLDERS_LIMIT,
@@ -35,8 +33,11 @@ from sot_tui.engine.terminals.environment import agent_accounts
 from sot_tui.engine.terminals.row import NewTerminalSpec, Row, TerminalRequestRefused
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.terminals import describe_how_program_ended
-from sot_tui.work import new_worktree, worktrees
-from sot_tui.work.branches import start_point
+from sot_tui.git import new_worktree, worktrees
+from sot_tui.git.branches import start_point
+from sot_tui.identity import session_identity
+from sot_tui.identity.handle_owners import AddressOwnerLookup
+from sot_tui.spawn import spawning, start_defaults
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
@@ -75,7 +76,7 @@ def plan_new_terminal(
     refused = start_checks.check_start_folder(folder)
     if refused:
         return refused
-    project = identity.find_project(home, {}, folder)
+    project = session_identity.find_project(home, {}, folder)
     error = spawning.explain_invalid_terminal_label(request.label, project.repo)
     if error:
         return TerminalRequestRefused("task_named_label", f"{error}; say the task as the first task")
@@ -116,7 +117,7 @@ def create_worktree(
     if refused:
         return refused
     subfolder = real_paths.realpath_with_on_disk_case(folder).removeprefix(
-        identity.find_project(home, {}, folder).folder
+        session_identity.find_project(home, {}, folder).folder
     )
     try:
         added = new_worktree.create_worktree(folder, request.worktree, request.base, stack_on=stack_on)
@@ -195,7 +196,7 @@ def suggest_project_and_unused_worktrees(
     folder = expand_home(prefix.strip(), environ)
     if start_checks.check_folder_path_valid(folder):
         return result
-    project = identity.find_project(home, {}, folder)
+    project = session_identity.find_project(home, {}, folder)
     result = replace(result, project=project.root, in_git=os.path.lexists(f"{project.folder}/.git"))
     result = replace(result, can_share=sharing.can_be_shared(project.folder))
     taken = _find_folders_with_running_agent(fleet)

@@ -10,11 +10,11 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sot_tui.base.text import sanitize_line
+from sot_tui.client import client as wire, endpoints
+from sot_tui.client.topology import NoRouteToMachine
 from sot_tui.engine.client import CommandOutcome, RemoteAgentScreen
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.fleet.status.display import DONE_ON_OTHER_MACHINE
-from sot_tui.wire import client as wire, endpoints
-from sot_tui.wire.topology import NoRouteToMachine
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

@@ -10,12 +10,12 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import SotError
-from sot_tui.caller import identity
 from sot_tui.comm import names, registry
 from sot_tui.comm.registry_json import Registry
 from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.engine.terminals.environment import agent_environment
 from sot_tui.engine.terminals.row import FINAL_PHASES, RUNNING_PHASES, Row
+from sot_tui.identity import session_identity
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
@@ -96,7 +96,9 @@ def read_identity_file_addresses(
     handles: dict[str, str] = {}
     for row_id in ids:
         with suppress(SotError):
-            handle = identity.read_self_file_handle(home, agent_environment.get_address_file_path(engine_info, row_id))
+            handle = session_identity.read_self_file_handle(
+                home, agent_environment.get_address_file_path(engine_info, row_id)
+            )
             if names.is_file_safe_handle(handle):
                 handles[row_id] = handle
     return handles

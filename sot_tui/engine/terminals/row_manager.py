@@ -15,7 +15,6 @@ from sot_tui.agents import catalog, custom_agents
 from sot_tui.agents.definition import AgentDefinition
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError, SotError, describe_error
-from sot_tui.caller.rows import SIDE_SHELL_HAS_NO_HANDLE
 from sot_tui.comm import names, registry
 from sot_tui.engine.mail import earlier_mail
 from sot_tui.engine.terminals import row_handles, start_checks
@@ -35,6 +34,7 @@ from sot_tui.engine.terminals.row_screens import RowScreens
 from sot_tui.engine.terminals.row_table import ManagedTerminal, RowTable
 from sot_tui.engine.terminals.store import TerminalRecordStore, resolve_duplicate_addresses
 from sot_tui.history import removed_agents
+from sot_tui.identity.rows import SIDE_SHELL_HAS_NO_HANDLE
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping

@@ -18,7 +18,7 @@ from sot_tui.engine.terminals.row import (
     TerminalRequestRefused,
     build_unknown_terminal_refusal,
 )
-from sot_tui.work.project_environment import strip_other_project_variables
+from sot_tui.git.project_environment import strip_other_project_variables
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping

@@ -12,17 +12,17 @@ from typing import TYPE_CHECKING
 
 from sot_tui.agents import conversations
 from sot_tui.base import paths
-from sot_tui.caller.handle_owners import is_inbox_non_empty
 from sot_tui.comm import names
 from sot_tui.engine.terminals.row import FINAL_PHASES, Row
-from sot_tui.work import worktrees
+from sot_tui.git import worktrees
+from sot_tui.identity.handle_owners import is_inbox_non_empty
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
-    from sot_tui.caller.handle_owners import AddressOwnerLookup
     from sot_tui.comm.home import CommHome
     from sot_tui.comm.registry import Registry
+    from sot_tui.identity.handle_owners import AddressOwnerLookup
 
 _MAX_NUMBER = 9999
 

@@ -13,13 +13,13 @@ from typing import TYPE_CHECKING
 from sot_tui.agents import arguments, catalog
 from sot_tui.agents.installed import AgentUnavailable
 from sot_tui.base import paths
-from sot_tui.caller import spawning
-from sot_tui.caller.rows import SIDE_SHELL_SUFFIX
 from sot_tui.comm import names
 from sot_tui.engine.outcomes.missing_folders import explain_missing_folder
 from sot_tui.engine.terminals import launch, sharing, store
 from sot_tui.engine.terminals.environment import agent_accounts, agent_environment
 from sot_tui.engine.terminals.row import NewTerminalSpec, Row, TerminalPhase, TerminalRequestRefused
+from sot_tui.identity.rows import SIDE_SHELL_SUFFIX
+from sot_tui.spawn import spawning
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence

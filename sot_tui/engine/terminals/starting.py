@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import SotError
 from sot_tui.base.paths import split_worktree_path
-from sot_tui.caller import spawning, start_defaults
 from sot_tui.comm import names
 from sot_tui.engine.client import (
     CreateRow,
@@ -16,6 +15,7 @@ from sot_tui.engine.client import (
 )
 from sot_tui.engine.terminals import new_row, sharing
 from sot_tui.engine.terminals.row import TerminalRequestRefused
+from sot_tui.spawn import spawning, start_defaults
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping

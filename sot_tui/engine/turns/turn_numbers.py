@@ -21,7 +21,7 @@ from sot_tui.fleet.turns.values import NO_TURN, TurnState
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from sot_tui.base.git.turn_mark import TurnMark
+    from sot_tui.agents.sessions.turn_mark import TurnMark
     from sot_tui.engine.core import EngineCore
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.values.fleet import Fleet

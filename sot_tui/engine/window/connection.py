@@ -15,11 +15,11 @@ from typing import TYPE_CHECKING, NoReturn, Self
 
 from sot_tui.base import about, config, start_lock
 from sot_tui.base.errors import RefusedError
+from sot_tui.client import waiting
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.steady_loop import SteadyEventLoop
 from sot_tui.fleet import from_registry
 from sot_tui.fleet.values.fleet import Fleet
-from sot_tui.wire import waiting
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Mapping
@@ -374,7 +374,7 @@ class EngineConnection:
         if refusal := await self._hold_until_engine_answers():
             return command.build_refusal(refusal)
         if command.is_user_only():
-            from sot_tui.caller import user_check  # noqa: PLC0415  (loaded with the engine)
+            from sot_tui.identity import user_check  # noqa: PLC0415  (loaded with the engine)
 
             if reason := await asyncio.to_thread(
                 user_check.explain_why_caller_is_not_user, self._home, self._environ, self._home.procs.pid()

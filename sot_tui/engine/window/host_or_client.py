@@ -17,7 +17,7 @@ from contextlib import asynccontextmanager, closing
 from typing import TYPE_CHECKING
 
 from sot_tui.base import about, processes, start_lock
-from sot_tui.caller import ancestry
+from sot_tui.client import daemon_lock, waiting
 from sot_tui.engine.daemon.hand_over import DaemonHandover
 from sot_tui.engine.daemon.hosting import EngineWriteLock, get_read_only_reason
 from sot_tui.engine.executors import GrowingThreadPool
@@ -27,7 +27,7 @@ from sot_tui.engine.window import socket_client
 from sot_tui.engine.window.outdated import OutdatedClient
 from sot_tui.engine.window.socket_client import EngineConnectFailure, EngineSocketClient
 from sot_tui.fleet.values.engine import EngineRole
-from sot_tui.wire import daemon_lock, waiting
+from sot_tui.identity import ancestry
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable, Mapping

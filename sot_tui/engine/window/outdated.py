@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base import json_values
 from sot_tui.base.errors import SotError
+from sot_tui.client.local_engine import BRIEF_SECS, LocalEngineClient
 from sot_tui.engine.client import DeleteDraft, SaveDraft, SaveReviewComment
 from sot_tui.fleet.values.engine import ServiceFailure
-from sot_tui.wire.local_engine import BRIEF_SECS, LocalEngineClient
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping

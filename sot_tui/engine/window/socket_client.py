@@ -18,13 +18,13 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from sot_tui.base import about, peers
 from sot_tui.base.errors import SotError
 from sot_tui.base.text import sanitize_line
+from sot_tui.client import client as wire, daemon_lock, versions, waiting
+from sot_tui.client.machines.status import MachineUnreachable
 from sot_tui.comm import names
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
 from sot_tui.engine.window.window_client import DaemonRefusal, RequestNotSent, WindowClient
 from sot_tui.fleet.reading import fleet_deltas
 from sot_tui.fleet.values.fleet import Fleet
-from sot_tui.wire import client as wire, daemon_lock, versions, waiting
-from sot_tui.wire.machines.status import MachineUnreachable
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping

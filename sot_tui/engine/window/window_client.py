@@ -14,11 +14,11 @@ from typing import TYPE_CHECKING, Any, NamedTuple, cast
 
 from sot_tui.base import json_values
 from sot_tui.base.text import sanitize_line
+from sot_tui.client import client as wire
+from sot_tui.client.machines.status import MachineUnreachable
 from sot_tui.engine.service_supervisor import wait_for_any_event
 from sot_tui.fleet.reading import fleet_deltas
 from sot_tui.fleet.values.fleet import Fleet
-from sot_tui.wire import client as wire
-from sot_tui.wire.machines.status import MachineUnreachable
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping

@@ -5,9 +5,9 @@ from __future__ import annotations
 import json
 
 from sot_tui.base import json_values, paths
-from sot_tui.base.git.check import WorkCheck
 from sot_tui.base.json_file import JsonFile
 from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.git.checks.check import WorkCheck
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

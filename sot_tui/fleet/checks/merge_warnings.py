@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from sot_tui.base.git.check import CheckState
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.checks.current import get_current_check
 from sot_tui.fleet.checks.turn_end import describe_missing_report
@@ -10,6 +9,7 @@ from sot_tui.fleet.checks.wording import explain_check
 from sot_tui.fleet.lifecycle.phases import Cause
 from sot_tui.fleet.lifecycle.status import get_task_status
 from sot_tui.fleet.status.peer_mail import describe_open_mail
+from sot_tui.git.checks.check import CheckState
 
 if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections import Counter
 from enum import Enum
 
-from sot_tui.base.git.check import CheckState
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.checks.current import get_current_check
 from sot_tui.fleet.checks.wording import explain_check
@@ -15,16 +14,17 @@ from sot_tui.fleet.merges import MergeState
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.usage import format_local_time
 from sot_tui.fleet.values.states import State
+from sot_tui.git.checks.check import CheckState
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
-    from sot_tui.base.git.check import WorkCheck
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.lifecycle.phases import TaskStatus
     from sot_tui.fleet.merges import MergedTask
     from sot_tui.fleet.values.attention import Absence
     from sot_tui.fleet.values.fleet import Fleet
+    from sot_tui.git.checks.check import WorkCheck
 
 LONG_ABSENCE_SECS = 1800.0
 _MARGIN_SECS = 1800.0

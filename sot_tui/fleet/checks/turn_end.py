@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from sot_tui.agents.transcripts.summaries import endings
-from sot_tui.base.git.check import TurnEnd
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm.report_line import find_report
 from sot_tui.fleet.checks.current import get_current_check
+from sot_tui.git.checks.check import TurnEnd
 
 if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView

@@ -9,9 +9,9 @@
 
 from __future__ import annotations
 
-from sot_tui.base.git.check import CheckState, WorkCheck
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.fleet.lifecycle.phases import Cause, Phase, Step, TaskStatus
+from sot_tui.git.checks.check import CheckState, WorkCheck
 
 
 class Finding(NamedTuple):

@@ -27,7 +27,7 @@ from sot_tui.fleet.usage import UsagePlan, format_local_time
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from sot_tui.base.git.turn_mark import TurnMark
+    from sot_tui.agents.sessions.turn_mark import TurnMark
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.lifecycle.phases import TaskStatus
     from sot_tui.fleet.planned.task_file import StoredTask

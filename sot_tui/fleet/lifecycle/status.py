@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from sot_tui.base.clock import is_within
-from sot_tui.base.git.check import CheckState
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet import notice_policy
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
@@ -17,14 +16,15 @@ from sot_tui.fleet.lifecycle.records import identify_list
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.unmerged import find_unmerged_work
 from sot_tui.fleet.values.states import State
+from sot_tui.git.checks.check import CheckState
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from sot_tui.base.git.check import WorkCheck
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.lifecycle.phases import TaskStatus
     from sot_tui.fleet.values.fleet import Fleet
+    from sot_tui.git.checks.check import WorkCheck
 
 QUIET_SECS = 15.0
 """How long a list must have stood still before its waits are dead ends. It bridges the gap between two steps."""

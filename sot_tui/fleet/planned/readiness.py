@@ -8,7 +8,6 @@ from __future__ import annotations
 from sot_tui.agents.report import WORKING
 from sot_tui.agents.sessions.session import BY_SERVER
 from sot_tui.base.clock import is_within
-from sot_tui.base.git.check import CheckState
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.checks.current import has_local_work
 from sot_tui.fleet.evidence import NO_REASON, SETTLE_SECS
@@ -21,6 +20,7 @@ from sot_tui.fleet.status.stopped_agents import group_usage_limited_agents_by_pl
 from sot_tui.fleet.usage import find_highest_usage_window_per_plan
 from sot_tui.fleet.values.requests import NON_BLOCKING
 from sot_tui.fleet.values.states import State
+from sot_tui.git.checks.check import CheckState
 
 if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from functools import partial
 
+from sot_tui.agents.sessions.turn_mark import TurnMark  # noqa: TC001  (decoding uses it)
 from sot_tui.base import paths
-from sot_tui.base.git.turn_mark import TurnMark  # noqa: TC001  (decoding uses it)
 from sot_tui.base.json_file import JsonFile
 from sot_tui.base.json_values import decode_stored, encode_value, json_keys, none_as_zero
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple

@@ -8,8 +8,8 @@ from sot_tui.fleet.lifecycle.phases import Phase
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
-    from sot_tui.base.git.status import GitStatus
     from sot_tui.fleet.overview import AgentListEntry
+    from sot_tui.git.status import GitStatus
 
 
 def select_accepted_work(

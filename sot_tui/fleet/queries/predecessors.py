@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 
-from sot_tui.base.git.check import CheckState
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.paths import WORKTREE_BRANCH_PREFIX
 from sot_tui.fleet import labels
@@ -13,6 +12,7 @@ from sot_tui.fleet.lifecycle.phases import Cause, Phase
 from sot_tui.fleet.lifecycle.status import get_task_status
 from sot_tui.fleet.queries.branch_titles import TaskBranch, get_branch, get_title, list_tasks_below
 from sot_tui.fleet.roster import get_roster
+from sot_tui.git.checks.check import CheckState
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

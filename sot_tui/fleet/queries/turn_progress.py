@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from sot_tui.base.clock import is_within
-from sot_tui.base.git.check import CheckState
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.checks.current import get_current_check
@@ -15,6 +14,7 @@ from sot_tui.fleet.status.display import build_display_status
 from sot_tui.fleet.turns.last_turn import get_turn, is_between_turns
 from sot_tui.fleet.values.prompts import NO_QUEUE
 from sot_tui.fleet.values.states import State
+from sot_tui.git.checks.check import CheckState
 
 if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView

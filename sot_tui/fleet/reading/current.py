@@ -6,10 +6,10 @@ import json
 from contextlib import suppress
 
 from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.client import endpoints
 from sot_tui.comm import names
 from sot_tui.fleet.values.fleet import Fleet
 from sot_tui.fleet.values.registry import RegistryReadStatus
-from sot_tui.wire import endpoints
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -60,8 +60,8 @@ def _fetch_fleet(
     endpoint = endpoints.find_running_engine(home, environ)
     if not endpoint:
         return None
+    from sot_tui.client import client, waiting  # noqa: PLC0415  (as above)
     from sot_tui.fleet.reading import fleet_deltas  # noqa: PLC0415  (only needed if an engine runs)
-    from sot_tui.wire import client, waiting  # noqa: PLC0415  (as above)
 
     caller = client.build_client_identity(environ, names.get_configured_host_name(environ, home.procs), "", home.path)
     payload = {"changed": list(changed_folders)}

@@ -16,6 +16,7 @@ from sot_tui.base import json_values, paths
 from sot_tui.base.config import Config, load_config
 from sot_tui.base.errors import SotError, UnreadableError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.client import endpoints
 from sot_tui.comm import inbox, lock_inspection, names
 from sot_tui.comm.lock_files import LockFileState
 from sot_tui.fleet import from_registry, mail_notice_failures, session_matching, snoozes, unopened_mail
@@ -31,7 +32,6 @@ from sot_tui.fleet.values.registry_lock import (
     update_lock_state_from_inspection,
 )
 from sot_tui.fleet.values.terminals import RowSnapshot
-from sot_tui.wire import endpoints
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
@@ -122,7 +122,7 @@ def scan_fleet(
 
 
 def _with_pull_requests_and_held_mail(home: CommHome, environ: Mapping[str, str], fleet: Fleet) -> Fleet:
-    from sot_tui.pulls.cache import PullRequestCache  # noqa: PLC0415  (not needed for the first frame)
+    from sot_tui.git.pulls.cache import PullRequestCache  # noqa: PLC0415  (not needed for the first frame)
 
     pull_requests = PullRequestCache(home, environ).read().get_pull_request_status_by_folder()
     notice_failures = mail_notice_failures.read_mail_notice_failures(home, environ)
@@ -217,13 +217,13 @@ def with_task_files(home: CommHome, environ: Mapping[str, str], fleet: Fleet) ->
 
     Also returns an error message for each service, which is empty if its files could be read.
     """
-    from sot_tui.base.git.decision_file import read_decisions  # noqa: PLC0415  (as above)
-    from sot_tui.base.git.offers import read_offers  # noqa: PLC0415  (as above)
-    from sot_tui.base.git.shell_landings import read_landing_folders  # noqa: PLC0415  (as above)
     from sot_tui.fleet.checks.check_file import read_checks  # noqa: PLC0415  (not needed for the first frame)
     from sot_tui.fleet.lifecycle.merge_file import read_merges  # noqa: PLC0415  (as above)
     from sot_tui.fleet.planned import task_file  # noqa: PLC0415  (as above)
     from sot_tui.fleet.turns.turn_file import read_turns  # noqa: PLC0415  (as above)
+    from sot_tui.git.decisions.decision_file import read_decisions  # noqa: PLC0415  (as above)
+    from sot_tui.git.merges.pending.offers import read_offers  # noqa: PLC0415  (as above)
+    from sot_tui.git.merges.pending.shell_landings import read_landing_folders  # noqa: PLC0415  (as above)
 
     fleet = fleet._replace(**read_turns(home.disk, environ)._asdict())
     errors = dict.fromkeys(("reviewers", "checks", "merges", "planned tasks"), "")  # in the order that they are shown
@@ -297,7 +297,7 @@ def fetch_terminals_from_daemon(
     endpoint = endpoints.find_running_engine(home, environ)
     if not endpoint:
         return ()
-    from sot_tui.wire import client as wire  # noqa: PLC0415  (only needed if a daemon is running)
+    from sot_tui.client import client as wire  # noqa: PLC0415  (only needed if a daemon is running)
 
     caller = wire.build_client_identity(environ, host, "", home.path)
     # A daemon that does not know `tui.rows` still answers the protocol's own op, with fewer fields.

@@ -16,8 +16,8 @@ from sot_tui.fleet.status.stopped_agents import (
 from sot_tui.fleet.terminals import ACTIVE_PHASES
 from sot_tui.fleet.usage import format_local_time, format_usage_limit_summary
 from sot_tui.fleet.values.states import BETWEEN_TURNS, State
-from sot_tui.pulls import status_text
-from sot_tui.pulls.values import MERGED
+from sot_tui.git.pulls import status_text
+from sot_tui.git.pulls.values import MERGED
 
 if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView

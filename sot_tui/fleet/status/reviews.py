@@ -10,8 +10,8 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from sot_tui.agents.sessions.session import Session
-    from sot_tui.base.git.status import GitStatus
     from sot_tui.comm.home import CommHome
+    from sot_tui.git.status import GitStatus
 
 AFTER_CHECK = "after_check"
 RUNNING = "running"

@@ -5,11 +5,11 @@ The list, the pane's header and the top bar all take them from here, so they can
 
 from __future__ import annotations
 
-from sot_tui.base.git.check import CheckState
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.lifecycle.phases import Cause, Phase
 from sot_tui.fleet.status.attention import AttentionReason
 from sot_tui.fleet.values.states import State
+from sot_tui.git.checks.check import CheckState
 
 if TYPE_CHECKING:
     from sot_tui.fleet.lifecycle.phases import TaskStatus

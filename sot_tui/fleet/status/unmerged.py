@@ -8,8 +8,8 @@ from sot_tui.fleet.identity_cache import cache_last_result
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sot_tui.base.git.status import GitStatus
     from sot_tui.fleet.values.fleet import Fleet
+    from sot_tui.git.status import GitStatus
 
 
 def get_git_facts_of_task(fleet: Fleet, folder: str) -> tuple[object, ...]:

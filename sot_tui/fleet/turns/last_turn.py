@@ -6,8 +6,8 @@ The agent's log decides if it has one, since agents also report work that is no 
 from __future__ import annotations
 
 from sot_tui.agents.sessions.session import INTERRUPTED
+from sot_tui.agents.sessions.turn_mark import TurnMark
 from sot_tui.base.clock import is_within
-from sot_tui.base.git.turn_mark import TurnMark
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.evidence import NO_REASON, SETTLE_SECS
 from sot_tui.fleet.turns.values import AgentTurn, TurnState

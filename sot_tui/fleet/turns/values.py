@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from enum import Enum, auto
 
-from sot_tui.base.git.turn_mark import TurnMark
+from sot_tui.agents.sessions.turn_mark import TurnMark
 from sot_tui.base.json_values import json_keys
 from sot_tui.base.light_typing import NamedTuple
 

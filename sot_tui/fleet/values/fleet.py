@@ -7,10 +7,6 @@ from types import MappingProxyType
 from sot_tui.agents.sessions.handle_links import HandleSessionLink
 from sot_tui.agents.sessions.session import Session
 from sot_tui.base.clock import is_last_seen_recent
-from sot_tui.base.git.check import WorkCheck
-from sot_tui.base.git.decisions import Decision
-from sot_tui.base.git.offers import Offer
-from sot_tui.base.git.status import GitStatus
 from sot_tui.base.json_values import json_keys
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm.registry import LIVE_SECS
@@ -29,7 +25,11 @@ from sot_tui.fleet.values.registry_lock import RegistryLockRemoval, RegistryLock
 from sot_tui.fleet.values.requests import PendingAgentRequest
 from sot_tui.fleet.values.states import DOUBT_SECS
 from sot_tui.fleet.values.terminals import FormatWarning, RowSnapshot
-from sot_tui.pulls.values import PullRequestStatus
+from sot_tui.git.checks.check import WorkCheck
+from sot_tui.git.decisions.decisions import Decision
+from sot_tui.git.merges.pending.offers import Offer
+from sot_tui.git.pulls.values import PullRequestStatus
+from sot_tui.git.status import GitStatus
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from sot_tui.base.git.turn_mark import TurnMark
+from sot_tui.agents.sessions.turn_mark import TurnMark
 from sot_tui.base.json_values import json_keys
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.fleet.planned.conditions import NOW, StartCondition

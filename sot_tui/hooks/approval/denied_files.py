@@ -20,7 +20,7 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.fleet.queries.agent_log import find_transcript
-from sot_tui.work.project_environment import find_checkout_above
+from sot_tui.git.project_environment import find_checkout_above
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping

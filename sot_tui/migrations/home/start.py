@@ -59,9 +59,9 @@ def _may_have_old_data(environ: Mapping[str, str]) -> bool:
 
 
 def _migrate_without_engine(data: StoredData, environ: Mapping[str, str], verb: str) -> None:
-    from sot_tui.caller import user_check
+    from sot_tui.client import daemon_lock, versions
     from sot_tui.comm.home import get_current_comm_home
-    from sot_tui.wire import daemon_lock, versions
+    from sot_tui.identity import user_check
 
     home = get_current_comm_home()
     if user_check.explain_why_caller_is_not_user(home, environ, os.getpid()):

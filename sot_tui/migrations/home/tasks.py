@@ -108,7 +108,7 @@ def _find_task_id(tasks: Mapping[str, Any], agent_id: str, folder: str) -> str:
 
 def _read_version_if_accepted(folder: str, accepted: str) -> str | None:
     """Return the version of a folder's files if they are the accepted ones, which 0.4 named by their commit."""
-    from sot_tui.work import changes  # noqa: PLC0415  (few homes have such a mark)
+    from sot_tui.git import changes  # noqa: PLC0415  (few homes have such a mark)
 
     snapshot = changes.read_git_snapshot(folder)
     if not snapshot.tree:

@@ -10,17 +10,17 @@ from contextlib import suppress
 
 from sot_tui.base import jsonline
 from sot_tui.base.errors import SotError
-from sot_tui.base.git import repository_format
-from sot_tui.base.git.known_repositories import read_known_repositories, remember_repository
-from sot_tui.base.git.task_records import get_records_path
 from sot_tui.base.json_file import JsonFile, stored_as
 from sot_tui.base.json_values import encode_value
 from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.git.checks.inputs import find_repository_without_git
+from sot_tui.git.outcomes import repository_format
+from sot_tui.git.outcomes.known_repositories import read_known_repositories, remember_repository
+from sot_tui.git.outcomes.task_records import get_records_path
 from sot_tui.migrations import unrecorded_tasks
 from sot_tui.migrations.files import write_durably
 from sot_tui.migrations.runner import StoredData, run_steps
 from sot_tui.migrations.unrecorded_tasks import UnrecordedTasks
-from sot_tui.work.checks.inputs import find_repository_without_git
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

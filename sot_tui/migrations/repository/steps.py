@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.git.side_folders import delete_path
 from sot_tui.migrations.repository.past_tasks import PastTasks
-from sot_tui.work.side_folders import delete_path
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -41,4 +41,4 @@ STEPS: Mapping[int, Callable[[BackedUpFiles, RepositoryContext], None]] = {
     61: _delete_scratch_repository,
     PAST_TASKS: _record_past_tasks,
 }
-"""The last number is `FORMAT` in `base/git/repository_format.py`."""
+"""The last number is `FORMAT` in `git/outcomes/repository_format.py`."""

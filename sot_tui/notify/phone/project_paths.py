@@ -12,7 +12,7 @@ from functools import cached_property
 from pathlib import PurePath
 from typing import TYPE_CHECKING
 
-from sot_tui.work.untrusted.runnable_files import RunnableFiles, normalize_name
+from sot_tui.git.untrusted.runnable_files import RunnableFiles, normalize_name
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

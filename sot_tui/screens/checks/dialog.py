@@ -7,10 +7,10 @@ from typing import TYPE_CHECKING
 from textual import work
 from textual.containers import Vertical
 
-from sot_tui.base.git.check import CheckState
 from sot_tui.engine.client import CheckOutput, CommandOutcome, ReadCheckOutput, RunCheck, StopTries
 from sot_tui.fleet.checks.current import get_check_to_show, list_held_by_same_cause
 from sot_tui.fleet.checks.wording import describe_check, explain_check
+from sot_tui.git.checks.check import CheckState
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import OPENING, Dialog
@@ -26,8 +26,8 @@ if TYPE_CHECKING:
 
     from textual.app import ComposeResult
 
-    from sot_tui.base.git.check import WorkCheck
     from sot_tui.fleet.lifecycle.phases import TaskStatus
+    from sot_tui.git.checks.check import WorkCheck
     from sot_tui.screens.window_state import MachineState
 
 

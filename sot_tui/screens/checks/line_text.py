@@ -5,13 +5,13 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING
 
-from sot_tui.base.git.check import CheckState, CheckStep
 from sot_tui.fleet.checks.current import get_check_to_show, get_current_check
 from sot_tui.fleet.checks.turn_end import get_headline
 from sot_tui.fleet.checks.wording import describe_check, explain_check, list_check_findings, needs_a_look
 from sot_tui.fleet.identity_cache import cache_last_result
 from sot_tui.fleet.lifecycle.phases import RESULT_PROBLEMS, Cause, Phase
 from sot_tui.fleet.status.attention import AttentionReason
+from sot_tui.git.checks.check import CheckState, CheckStep
 from sot_tui.screens.widgets.lines import StyledTextSpan
 
 if TYPE_CHECKING:

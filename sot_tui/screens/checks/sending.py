@@ -8,8 +8,8 @@ from sot_tui.screens.merges import follow_up
 from sot_tui.screens.prompts.sending import start_sending, wait_until_queued
 
 if TYPE_CHECKING:
-    from sot_tui.base.git.check import WorkCheck
     from sot_tui.fleet.overview import AgentListEntry
+    from sot_tui.git.checks.check import WorkCheck
     from sot_tui.screens.window_state import MachineState
 
 

@@ -17,6 +17,7 @@ from textual.content import Content
 from textual.widgets import Button, OptionList, TextArea
 
 from sot_tui.engine.client import AnswerProjectQuestion, ReadProjectQuestion
+from sot_tui.git.working_copy.values import OfferedStep, ProjectQuestion, ProjectRecipe
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import OPENING
@@ -26,7 +27,6 @@ from sot_tui.screens.text_box.sanitized import SanitizedTextArea
 from sot_tui.screens.widgets.radio_choice import RadioGroup, RadioOption
 from sot_tui.screens.widgets.status_lines import KeyHintLine
 from sot_tui.screens.widgets.tick_list import TickList
-from sot_tui.work.working_copy.values import OfferedStep, ProjectQuestion, ProjectRecipe
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult

@@ -12,20 +12,20 @@ import asyncio
 from itertools import takewhile
 from typing import TYPE_CHECKING
 
-from sot_tui.base.git.check import CheckState
 from sot_tui.engine.client import AcceptTask, RejectTask, ReopenTask
 from sot_tui.fleet.lifecycle.phases import Phase
 from sot_tui.fleet.machine_keys import split_machine_and_key
 from sot_tui.fleet.overview import AgentListEntry, AgentListSection
 from sot_tui.fleet.queries.accepted_tasks import select_accepted_work
+from sot_tui.git.checks.check import CheckState
 from sot_tui.screens.merges import obstacle_text
 from sot_tui.screens.reviews.status_text import does_merge_key_commit, find_git_status
 
 if TYPE_CHECKING:
     from collections.abc import Coroutine
 
-    from sot_tui.base.git.status import GitStatus
     from sot_tui.engine.client import CommandOutcome
+    from sot_tui.git.status import GitStatus
     from sot_tui.screens.window_state import DashboardState, MachineState
 
 

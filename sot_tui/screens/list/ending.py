@@ -10,7 +10,6 @@ import os
 from typing import TYPE_CHECKING
 
 from sot_tui.base import paths
-from sot_tui.base.git.status import GitStatus
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.base.plurals import pluralize
 from sot_tui.engine.client import (
@@ -24,6 +23,7 @@ from sot_tui.engine.client import (
 from sot_tui.fleet.labels import spell_agent_kind
 from sot_tui.fleet.overview import quote_title
 from sot_tui.fleet.terminals import describe_how_program_ended, get_terminal_program_name
+from sot_tui.git.status import GitStatus
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.dialogs.confirm import DISCARD, ConfirmDialog, Dangerous
 from sot_tui.screens.list import wording

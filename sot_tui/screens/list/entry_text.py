@@ -23,9 +23,9 @@ from sot_tui.screens.widgets.lines import StyledTextSpan
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sot_tui.base.git.status import GitStatus
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.fleet.values.fleet import Fleet
+    from sot_tui.git.status import GitStatus
     from sot_tui.screens.window_state import MachineState
 
 _WORD_STYLES = {State.BLOCKED: "blocked", State.ERROR: "warn", State.INTERRUPTED: "warn"}

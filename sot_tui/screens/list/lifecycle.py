@@ -19,10 +19,10 @@ from sot_tui.screens.start_form.dialog import StartAgentDialog
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from sot_tui.base.git.status import GitStatus
     from sot_tui.engine.client import ResumeCommandLine
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.fleet.values.terminals import RowSnapshot
+    from sot_tui.git.status import GitStatus
     from sot_tui.screens.base_screen import BaseScreen
     from sot_tui.screens.list.selection import AgentSelection
     from sot_tui.screens.window_state import DashboardState, MachineState

@@ -9,7 +9,7 @@ from functools import partial
 from time import monotonic
 from typing import TYPE_CHECKING
 
-from sot_tui.caller import tmux_jump
+from sot_tui.agents.sessions import tmux_jump
 from sot_tui.engine.client import CommandOutcome, EnterTask
 from sot_tui.fleet.status.attention import AttentionReason, find_proposal
 from sot_tui.fleet.values.states import State

@@ -13,10 +13,10 @@ from sot_tui.screens.prompts.sending import update_drafts_after_late_success
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
+    from sot_tui.client.machines.stored import RemoteMachine
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.machines.client import LateCommandResultNotice, RemoteEngineClient
     from sot_tui.screens.window_state import MachineState
-    from sot_tui.wire.machines.stored import RemoteMachine
 
 POLL_SECS = 5.0
 """How often the list is read again, to pick up `sot-tui machine add` and `remove`."""
@@ -52,7 +52,7 @@ class MachineConnections:
 
     def show_only_one_machine(self, host: str) -> None:
         """Show one machine's agents and no others, even if it is not in the user's machine list. Raises SotError."""
-        from sot_tui.wire.machines import stored  # noqa: PLC0415  (not in the first frame)
+        from sot_tui.client.machines import stored  # noqa: PLC0415  (not in the first frame)
 
         machine = stored.find_machine(stored.list_machines(self.home, self.environ), host) or stored.parse_machine(host)
         self._add_client_for_remote_machine(machine)
@@ -104,7 +104,7 @@ class MachineConnections:
         )
 
     def _read_machine_list(self) -> tuple[tuple[RemoteMachine, ...], tuple[str, ...]]:
-        from sot_tui.wire.machines import stored  # noqa: PLC0415  (not in the first frame)
+        from sot_tui.client.machines import stored  # noqa: PLC0415  (not in the first frame)
 
         machines = stored.list_machines(self.home, self.environ)
         if machines:

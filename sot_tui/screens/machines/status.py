@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from sot_tui.base.clock import format_age
 from sot_tui.base.light_typing import NamedTuple
-from sot_tui.wire.machines.status import ConnectionState
+from sot_tui.client.machines.status import ConnectionState
 
 
 class MachineOutage(NamedTuple):

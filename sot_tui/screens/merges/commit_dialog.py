@@ -13,6 +13,7 @@ from textual.widgets import Button, TextArea
 
 from sot_tui.engine.client import ConfirmedMergeRequest, MergeOutputTail, PreviewMerges, UserMergeOptions
 from sot_tui.fleet.queries.checkout_agents import list_agents_in_checkout
+from sot_tui.git.merges.plan import MERGE
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, UserAction, key_label_for
 from sot_tui.screens.merges import commit_text
@@ -22,7 +23,6 @@ from sot_tui.screens.merges.form import open_commit_draft
 from sot_tui.screens.merges.landing_dialog import UPDATING, LandingDialog
 from sot_tui.screens.reviews.status_text import find_git_status, would_merge_only_commit
 from sot_tui.screens.text_box.field_draft import note_restored
-from sot_tui.work.merges.plan import MERGE
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from sot_tui.base.git.offers import find_offer_of_project
 from sot_tui.engine.client import (
     CommandOutcome,
     DismissFinishedMerge,
@@ -17,6 +16,7 @@ from sot_tui.engine.client import (
 )
 from sot_tui.fleet.merges import MergeState, find_unresolved_merge
 from sot_tui.fleet.queries.branch_titles import omit_own_title
+from sot_tui.git.merges.pending.offers import find_offer_of_project
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.prompts.recipients import can_write_to

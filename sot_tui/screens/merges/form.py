@@ -11,6 +11,7 @@ from textual.containers import Horizontal, Vertical, VerticalScroll
 from textual.content import Content
 from textual.widgets import Input
 
+from sot_tui.git.merges.plan import MERGE, SQUASH
 from sot_tui.screens import show
 from sot_tui.screens.dialogs.yes_no import ActionButton
 from sot_tui.screens.merges import file_choice
@@ -19,7 +20,6 @@ from sot_tui.screens.merges.proposal import VERBS
 from sot_tui.screens.text_box.field_draft import FieldDraft
 from sot_tui.screens.widgets.field import TextField
 from sot_tui.screens.widgets.radio_choice import RadioGroup, RadioOption
-from sot_tui.work.merges.plan import MERGE, SQUASH
 
 if TYPE_CHECKING:
     from collections.abc import Callable

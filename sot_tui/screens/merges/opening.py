@@ -7,7 +7,8 @@ from typing import TYPE_CHECKING
 from sot_tui.fleet.lifecycle.facts import is_landing_from_shell
 from sot_tui.fleet.lifecycle.phases import Phase
 from sot_tui.fleet.merges import find_unresolved_merge
-from sot_tui.pulls.values import CLOSED
+from sot_tui.git.merges.plan import MERGE
+from sot_tui.git.pulls.values import CLOSED
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.merges.commit_dialog import CommitDialog
 from sot_tui.screens.merges.other_tasks import OtherTasks
@@ -15,7 +16,6 @@ from sot_tui.screens.merges.plan_dialog import MergeDialog, open_commit_dialog, 
 from sot_tui.screens.merges.queue_dialog import MergeQueueDialog
 from sot_tui.screens.pulls.dialog import PullRequestDialog
 from sot_tui.screens.reviews.status_text import does_merge_key_commit, find_git_status, would_merge_only_commit
-from sot_tui.work.merges.plan import MERGE
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence

@@ -15,7 +15,6 @@ from typing import TYPE_CHECKING, Any
 from textual import work
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.git.offers import find_offer_of_project
 from sot_tui.engine.client import (
     FindSentProject,
     MergeOutputTail,
@@ -23,6 +22,8 @@ from sot_tui.engine.client import (
     PlanMergeUndo,
     PreviewMerges,
 )
+from sot_tui.git.merges.pending.offers import find_offer_of_project
+from sot_tui.git.merges.plan import MERGE, PULL_REQUEST
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.dialogs import project
 from sot_tui.screens.merges import plan_buttons, plan_scope, plan_text
@@ -36,7 +37,6 @@ from sot_tui.screens.merges.proposal import ONE_EACH, MergeProposal
 from sot_tui.screens.pulls.dialog import PullRequestDialog
 from sot_tui.screens.servers import sending
 from sot_tui.screens.servers.fetch_dialog import FetchDialog
-from sot_tui.work.merges.plan import MERGE, PULL_REQUEST
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence

@@ -11,12 +11,12 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from textual.content import Content
 
-from sot_tui.base.git.landing import describe_check, list_conflicts_between_requests, summarize_landing
 from sot_tui.base.plurals import pluralize
 from sot_tui.fleet.overview import quote_title
+from sot_tui.git.merges.pending.expectation import describe_check, list_conflicts_between_requests, summarize_landing
+from sot_tui.git.merges.plan import PULL_REQUEST
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
-from sot_tui.work.merges.plan import PULL_REQUEST
 
 if TYPE_CHECKING:
     from collections.abc import Iterable

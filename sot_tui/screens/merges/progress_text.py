@@ -5,8 +5,6 @@ from __future__ import annotations
 from collections import Counter
 from typing import TYPE_CHECKING
 
-from sot_tui.base.git.check import CheckState
-from sot_tui.base.git.landing import NO_COMMITS, NOT_PUSHED
 from sot_tui.engine.client import CommandOutcome
 from sot_tui.fleet.lifecycle.facts import is_landing_from_shell
 from sot_tui.fleet.lifecycle.phases import Phase
@@ -16,6 +14,8 @@ from sot_tui.fleet.queries.branch_titles import omit_own_title
 from sot_tui.fleet.status.attention import AttentionReason
 from sot_tui.fleet.status.display import build_display_status
 from sot_tui.fleet.values.states import State
+from sot_tui.git.checks.check import CheckState
+from sot_tui.git.merges.pending.expectation import NO_COMMITS, NOT_PUSHED
 from sot_tui.screens.actions import key_label_for
 
 if TYPE_CHECKING:

@@ -5,12 +5,12 @@ from __future__ import annotations
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, NamedTuple
 
-from sot_tui.base.git.landing import LandingForecast, format_landing_title
 from sot_tui.engine.client import ConfirmedMergeRequest, UserMergeOptions
 from sot_tui.fleet.overview import quote_title
 from sot_tui.fleet.queries.branch_titles import replace_branches
+from sot_tui.git.merges.pending.expectation import LandingForecast, format_landing_title
+from sot_tui.git.merges.plan import MERGE, PULL_REQUEST, REBASE, SQUASH
 from sot_tui.screens.actions import KeyContext, key_label_for
-from sot_tui.work.merges.plan import MERGE, PULL_REQUEST, REBASE, SQUASH
 
 if TYPE_CHECKING:
     from sot_tui.engine.client import MergePreview, MergeVariantPreview, UserConfirmedMergePlan

@@ -16,9 +16,9 @@ if TYPE_CHECKING:
 
     from sot_tui.engine.client import PlanTasks, TaskPlan
     from sot_tui.fleet.planned.warnings.values import PlanWarning
+    from sot_tui.git.working_copy.values import ProjectQuestion
     from sot_tui.screens.base_screen import BaseScreen
     from sot_tui.screens.window_state import MachineState
-    from sot_tui.work.working_copy.values import ProjectQuestion
 
 
 class Place(NamedTuple):

@@ -10,7 +10,6 @@ from enum import Enum, auto
 from functools import lru_cache
 from typing import TYPE_CHECKING
 
-from sot_tui.base.git.check import CheckState, CheckStep
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.base.task_text import CONTEXT_START
 from sot_tui.comm.report_line import remove_keyword
@@ -20,6 +19,8 @@ from sot_tui.fleet.lifecycle.phases import Cause, Phase
 from sot_tui.fleet.overview import quote_title
 from sot_tui.fleet.queries import predecessors
 from sot_tui.fleet.queries.branch_titles import list_tasks_below, name_tasks_in
+from sot_tui.git import summary
+from sot_tui.git.checks.check import CheckState, CheckStep
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.conversation.values import transcript_for_agent
@@ -32,15 +33,14 @@ from sot_tui.screens.results.messages import describe_messages, read_task_messag
 from sot_tui.screens.reviews import status_text
 from sot_tui.screens.reviews.threads import run_in_daemon_thread
 from sot_tui.screens.widgets.lines import StyledTextSpan
-from sot_tui.work import summary
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
 
-    from sot_tui.base.git.status import GitStatus, PredictedConflict
     from sot_tui.engine.client import InboxMessage
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.fleet.values.fleet import Fleet
+    from sot_tui.git.status import GitStatus, PredictedConflict
     from sot_tui.screens.conversation.values import Transcript
     from sot_tui.screens.window_state import MachineState
 

@@ -7,8 +7,8 @@ import re
 from functools import lru_cache
 from typing import TYPE_CHECKING
 
+from sot_tui.git import diff
 from sot_tui.screens import show
-from sot_tui.work import diff
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

@@ -8,13 +8,13 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sot_tui.base.plurals import pluralize
+from sot_tui.git.reviews.comments import create_empty_comment, format_comments, format_location
+from sot_tui.git.reviews.values import ReviewComment
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import ActionGroup, BaseScreen, in_worker
 from sot_tui.screens.dialogs.confirm import ConfirmDialog, Dangerous
 from sot_tui.screens.reviews.findings import FindingTriage
-from sot_tui.work.reviews.comments import create_empty_comment, format_comments, format_location
-from sot_tui.work.reviews.values import ReviewComment
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -10,19 +10,19 @@ from sot_tui.base.errors import UnreadableError
 from sot_tui.base.plurals import pluralize
 from sot_tui.base.text import short_hash
 from sot_tui.engine.client import HEAD_CHARS, MarkChangesReviewed, MarkFileViewed, ReadInbox, SaveReviewComment
+from sot_tui.git.reviews.comments import format_comments, move_comment
 from sot_tui.screens.mail import fate
 from sot_tui.screens.prompts.sending import describe_successful_send, send_to_agent
 from sot_tui.screens.reviews.threads import run_in_daemon_thread
-from sot_tui.work.reviews.comments import format_comments, move_comment
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
     from sot_tui.engine.client import Command, CommandOutcome
     from sot_tui.fleet.overview import AgentListEntry
+    from sot_tui.git.reviews.values import ReviewComment, ReviewedVersion
     from sot_tui.screens.reviews.loading import DiffLoader, LoadedDiff
     from sot_tui.screens.window_state import MachineState
-    from sot_tui.work.reviews.values import ReviewComment, ReviewedVersion
 
 _PROMPT_PREFIX = "prompt:"
 """Prefix of a prompt id in `ReviewComment.sent`. Without this prefix, the field holds the digest of a message."""

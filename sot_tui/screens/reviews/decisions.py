@@ -34,8 +34,8 @@ if TYPE_CHECKING:
     import asyncio
     from collections.abc import Callable
 
-    from sot_tui.base.git.status import GitStatus
     from sot_tui.fleet.overview import AgentListEntry
+    from sot_tui.git.status import GitStatus
     from sot_tui.screens.results.page import TaskPage
 
 _ON_PLANNED = {"accept_task": "run_again", "reply": "open", "end": "end"}

@@ -16,12 +16,12 @@ from textual import work
 
 from sot_tui.base.errors import SotError
 from sot_tui.base.plurals import pluralize
+from sot_tui.git import diff, summary
+from sot_tui.git.reviews.comments import find_diff_line_for_comment
 from sot_tui.screens import show
 from sot_tui.screens.reviews.code_text import REVEALED_CHARACTER, TOKEN_STYLES, highlight_syntax, sanitize_and_truncate
 from sot_tui.screens.reviews.threads import run_in_daemon_thread
 from sot_tui.screens.widgets.lines import LineList, LineNumberKeys, StyledTextSpan
-from sot_tui.work import diff, summary
-from sot_tui.work.reviews.comments import find_diff_line_for_comment
 
 if TYPE_CHECKING:
     import re
@@ -30,10 +30,10 @@ if TYPE_CHECKING:
     from rich.style import Style
     from textual.strip import Strip
 
-    from sot_tui.base.git.check import Hunk
-    from sot_tui.base.git.status import ChangedFile
+    from sot_tui.git.checks.check import Hunk
+    from sot_tui.git.reviews.values import ReviewComment
+    from sot_tui.git.status import ChangedFile
     from sot_tui.screens.results.page import PageRow
-    from sot_tui.work.reviews.values import ReviewComment
 
 _HIGHLIGHT_BATCH = 600
 """The number of lines that are highlighted at a time."""

@@ -7,9 +7,9 @@ import re
 import shlex
 from typing import TYPE_CHECKING
 
+from sot_tui.git.reviews.values import DiffRange
 from sot_tui.screens.mail.editor import split_editor_command, suspend_dashboard_and_run_program
 from sot_tui.screens.reviews.threads import run_in_daemon_thread
-from sot_tui.work.reviews.values import DiffRange
 
 if TYPE_CHECKING:
     from sot_tui.screens.reviews.diff_view import DiffView

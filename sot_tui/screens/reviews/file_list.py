@@ -6,16 +6,16 @@ import os
 from itertools import groupby
 from typing import TYPE_CHECKING
 
+from sot_tui.git import diff
 from sot_tui.screens import show
 from sot_tui.screens.reviews.status_text import format_line_counts_or_git_status
 from sot_tui.screens.widgets.lines import LineList, StyledTextSpan
-from sot_tui.work import diff
 
 if TYPE_CHECKING:
     from collections.abc import Container
 
+    from sot_tui.git.reviews.values import FileDiff
     from sot_tui.screens.reviews.comments import ReviewComments
-    from sot_tui.work.reviews.values import FileDiff
 
 
 def _build_file_rows(files: tuple[FileDiff, ...], viewed: Container[str]) -> dict[str, list[StyledTextSpan]]:

@@ -11,11 +11,11 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from sot_tui.agents.sessions.session import Session
-    from sot_tui.base.git.status import GitStatus
     from sot_tui.fleet.status.reviews import AgentReview
+    from sot_tui.git.reviews.values import ReviewComment
+    from sot_tui.git.status import GitStatus
     from sot_tui.screens.reviews.comments import ReviewComments
     from sot_tui.screens.reviews.diff_view import DiffView
-    from sot_tui.work.reviews.values import ReviewComment
 
 
 class FindingTriage:

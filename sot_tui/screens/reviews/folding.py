@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from sot_tui.git import diff
 from sot_tui.screens.reviews.diff_view import HEADER_ROW, DiffView
-from sot_tui.work import diff
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
+    from sot_tui.git.reviews.values import FileDiff
     from sot_tui.screens.reviews.comments import ReviewComments
     from sot_tui.screens.reviews.loading import DiffLoader, LoadedDiff
-    from sot_tui.work.reviews.values import FileDiff
 
 _OTHER_ROWS = 8
 """The rows of the window that the view may lose to bars and notes. It has no size of its own yet when it opens."""

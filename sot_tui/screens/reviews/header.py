@@ -6,15 +6,15 @@ from typing import TYPE_CHECKING
 
 from textual.content import Content
 
-from sot_tui.base.git.status import GitStatus, sum_changed_files_and_lines
 from sot_tui.base.paths import WORKTREE_BRANCH_PREFIX
 from sot_tui.base.plurals import pluralize
+from sot_tui.git import summary
+from sot_tui.git.reviews.values import DiffRange
+from sot_tui.git.status import GitStatus, sum_changed_files_and_lines
 from sot_tui.screens import show
 from sot_tui.screens.list.accepted import is_accepted
 from sot_tui.screens.list.entry_text import format_notes, format_word, join_word_and_notes
 from sot_tui.screens.list.titles import name_projects
-from sot_tui.work import summary
-from sot_tui.work.reviews.values import DiffRange
 
 if TYPE_CHECKING:
     from collections.abc import Collection

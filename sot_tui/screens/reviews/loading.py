@@ -6,14 +6,14 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.base.errors import UnreadableError
-from sot_tui.base.git.status import GitStatus
 from sot_tui.engine.client import DiffResult, EngineClient, ReadDiff, ReadFileLinesForDiff
+from sot_tui.git import diff
+from sot_tui.git.reviews.values import DiffRange, ReviewDiff, ReviewedVersion
+from sot_tui.git.status import GitStatus
 from sot_tui.screens.reviews.threads import run_in_daemon_thread
-from sot_tui.work import diff
-from sot_tui.work.reviews.values import DiffRange, ReviewDiff, ReviewedVersion
 
 if TYPE_CHECKING:
-    from sot_tui.base.git.decisions import Decision
+    from sot_tui.git.decisions.decisions import Decision
 
 
 class LoadedDiff(NamedTuple):

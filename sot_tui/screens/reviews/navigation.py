@@ -15,12 +15,12 @@ from textual.content import Content
 from textual.widgets import Input
 
 from sot_tui.base.errors import UnreadableError
+from sot_tui.git import diff
+from sot_tui.git.reviews.values import DiffRange
 from sot_tui.screens import show
 from sot_tui.screens.base_screen import OPENING, ActionGroup, BaseScreen, in_worker
 from sot_tui.screens.reviews.diff_view import HEADER_ROW, DiffView
 from sot_tui.screens.widgets.field import TextField
-from sot_tui.work import diff
-from sot_tui.work.reviews.values import DiffRange
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -16,8 +16,8 @@ from sot_tui.screens.reviews.reloading import DiffReloader
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from sot_tui.base.git.status import GitStatus
     from sot_tui.fleet.overview import AgentListEntry
+    from sot_tui.git.status import GitStatus
     from sot_tui.screens.base_screen import BaseScreen
     from sot_tui.screens.reviews.diff_view import DiffView
     from sot_tui.screens.reviews.file_list import ChangedFileList

@@ -15,8 +15,8 @@ from sot_tui.screens.reviews.status_text import find_git_status
 
 if TYPE_CHECKING:
     from sot_tui.fleet.overview import AgentListEntry
+    from sot_tui.git.reviews.values import DiffRange, ReviewedVersion
     from sot_tui.screens.window_state import MachineState
-    from sot_tui.work.reviews.values import DiffRange, ReviewedVersion
 
 
 class TaskReading:

@@ -12,11 +12,11 @@ from typing import TYPE_CHECKING
 from sot_tui.base.errors import UnreadableError
 from sot_tui.engine.client import LoadReview
 from sot_tui.fleet.checks.current import get_current_check
+from sot_tui.git.reviews.values import DiffRange
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import OPENING, ActionGroup, BaseScreen, in_worker
 from sot_tui.screens.reviews.comments import move_comments_with_their_lines
 from sot_tui.screens.reviews.loading import DiffLoader, LoadedDiff, make_empty_diff_with_note
-from sot_tui.work.reviews.values import DiffRange
 
 if TYPE_CHECKING:
     from sot_tui.screens.reviews.comment_actions import CommentActions

@@ -18,6 +18,8 @@ from sot_tui.base.plurals import pluralize
 from sot_tui.engine.client import PromptTarget
 from sot_tui.fleet.queries.branch_titles import name_tasks_in
 from sot_tui.fleet.status.reviews import DONE
+from sot_tui.git import diff
+from sot_tui.git.reviews.values import DiffRange
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import MEDIUM_FROM, OPENING, WIDE_FROM, BaseScreen
@@ -36,8 +38,6 @@ from sot_tui.screens.text_box.attaching import Destination
 from sot_tui.screens.text_box.box import TextBox
 from sot_tui.screens.widgets.lines import LineList
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine, StuckLockBanner
-from sot_tui.work import diff
-from sot_tui.work.reviews.values import DiffRange
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -9,17 +9,17 @@ from textual.content import Content
 from sot_tui.fleet.queries.branch_titles import name_tasks_in
 from sot_tui.fleet.status.display import describe_pull_request_updates
 from sot_tui.fleet.values.states import State
-from sot_tui.pulls import status_text as pull_request_text
+from sot_tui.git import summary
+from sot_tui.git.pulls import status_text as pull_request_text
 from sot_tui.screens import show
 from sot_tui.screens.widgets.lines import StyledTextSpan
-from sot_tui.work import summary
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from sot_tui.base.git.status import ChangedFile, GitStatus, PredictedConflict
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.fleet.values.fleet import Fleet
+    from sot_tui.git.status import ChangedFile, GitStatus, PredictedConflict
     from sot_tui.screens.window_state import DashboardState
 
 _PANEL_FILES = 4

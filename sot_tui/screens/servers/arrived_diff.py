@@ -9,6 +9,7 @@ from textual.containers import Vertical
 
 from sot_tui.base.errors import UnreadableError
 from sot_tui.engine.client import ReadFileLinesForDiff
+from sot_tui.git import diff
 from sot_tui.screens import actions, show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import OPENING, WIDE_FROM, BaseScreen
@@ -17,7 +18,6 @@ from sot_tui.screens.reviews.file_list import ChangedFileList
 from sot_tui.screens.reviews.navigation import DiffSearchBar
 from sot_tui.screens.widgets.lines import LineList
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine
-from sot_tui.work import diff
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult

@@ -13,6 +13,7 @@ from textual.widgets import Button
 from sot_tui.base.errors import UnreadableError
 from sot_tui.engine.client import CommandOutcome, FetchOffer, LandOffer
 from sot_tui.fleet.roster import get_roster
+from sot_tui.git.untrusted.values import Remedy
 from sot_tui.screens import actions, show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import OPENING
@@ -23,14 +24,13 @@ from sot_tui.screens.reviews.threads import run_in_daemon_thread
 from sot_tui.screens.servers.arrived_diff import ArrivedDiffView, parse_arrived_diff
 from sot_tui.screens.servers.sending import find_sent_project
 from sot_tui.screens.widgets.status_lines import GAP, KeyHintLine, format_key_hint
-from sot_tui.work.untrusted.values import Remedy
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
     from textual.app import ComposeResult
 
-    from sot_tui.base.git.offers import Offer
+    from sot_tui.git.merges.pending.offers import Offer
     from sot_tui.screens.actions import UserAction
     from sot_tui.screens.window_state import MachineState
     from sot_tui.servers.arrival_values import Arrival

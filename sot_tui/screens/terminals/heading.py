@@ -11,9 +11,9 @@ from sot_tui.base import paths
 from sot_tui.fleet.status.signs import name_state
 from sot_tui.fleet.terminals import get_terminal_program_name
 from sot_tui.fleet.values.states import State
+from sot_tui.git.summary import ALL_COMMITTED
 from sot_tui.screens import show
 from sot_tui.screens.reviews.status_text import find_git_status
-from sot_tui.work.summary import ALL_COMMITTED
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

@@ -13,9 +13,9 @@ from contextlib import suppress
 from sot_tui.agents.catalog import BUILT_IN
 from sot_tui.base import paths
 from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.client import endpoints
 from sot_tui.notify import settings as notifier
 from sot_tui.setup.doctor.finding import DoctorFinding, FindingLevel, fault, quote_for_shell
-from sot_tui.wire import endpoints
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence

@@ -9,21 +9,21 @@ from sot_tui.base.clock import format_age
 from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
+from sot_tui.client import client as wire, daemon_lock, endpoints, topology, versions
+from sot_tui.client.endpoints import SshEndpoint
+from sot_tui.client.topology import MachineTopology, NoRouteToMachine
 from sot_tui.comm import mounts
 from sot_tui.setup import probes, services
 from sot_tui.setup.doctor.finding import DoctorFinding, FindingLevel, fault, name_process, ok, quote_for_shell, warn
 from sot_tui.setup.services import ServiceFileState as ServiceState
-from sot_tui.wire import client as wire, daemon_lock, endpoints, topology, versions
-from sot_tui.wire.endpoints import SshEndpoint
-from sot_tui.wire.topology import MachineTopology, NoRouteToMachine
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from sot_tui.client.links import ExpectedHubLinks, LinkStatus
     from sot_tui.comm.home import CommHome
     from sot_tui.comm.mounts import Mount
     from sot_tui.setup.doctor.finding import DoctorCheckInputs
-    from sot_tui.wire.links import ExpectedHubLinks, LinkStatus
 
 
 _MISSING_SETTING_EFFECTS = {

@@ -13,13 +13,14 @@ from sot_tui.base.disk import FOLDER_MODE
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.plurals import pluralize
 from sot_tui.base.process_proof import UNREADABLE_FIELD, build_record_for_this_process
-from sot_tui.caller import handle_spelling
+from sot_tui.client import topology
 from sot_tui.comm import cursor, lock_inspection, mounts, names, registry
 from sot_tui.comm.home import PROTOCOL_VERSION, find_non_private_paths, has_unrelated_files_in_comm_home
 from sot_tui.comm.lock_files import LockFileState
 from sot_tui.comm.mounts import NFS_TYPES, NO_MANAGER, Mount
 from sot_tui.comm.registry import Registry, RegistryReadFailed
 from sot_tui.fleet.values.registry_lock import STUCK_LOCK_SECS
+from sot_tui.identity import handle_spelling
 from sot_tui.setup import probes
 from sot_tui.setup.doctor import machine_checks
 from sot_tui.setup.doctor.finding import (
@@ -37,7 +38,6 @@ from sot_tui.setup.doctor.finding import (
     report_broken_symlink,
     warn,
 )
-from sot_tui.wire import topology
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

@@ -5,14 +5,14 @@ from __future__ import annotations
 import os
 
 from sot_tui.base.errors import SotError, describe_error
-from sot_tui.base.git.task_records import Outcome, read_task_records
 from sot_tui.fleet.former_names import FINDING_LABEL
 from sot_tui.fleet.moved_projects import describe_move
+from sot_tui.git import git
+from sot_tui.git.outcomes import way_back
+from sot_tui.git.outcomes.task_records import Outcome, read_task_records
+from sot_tui.git.working_copy import question
 from sot_tui.setup import disk_use
 from sot_tui.setup.doctor.finding import DoctorCheckInputs, DoctorFinding, FindingLevel, ok, warn
-from sot_tui.work import git
-from sot_tui.work.outcomes import way_back
-from sot_tui.work.working_copy import question
 
 _WORTH_FREEING_BYTES = 1_000_000
 

@@ -7,15 +7,15 @@ import os
 from sot_tui.base import about, program
 from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.client.machines import ssh, stored
+from sot_tui.client.machines.status import MachineNeedsUpgrade, NotInstalledOnMachine
 from sot_tui.setup import other_sotd
 from sot_tui.setup.doctor.finding import fault, ok, quote_for_shell, warn
-from sot_tui.wire.machines import ssh, stored
-from sot_tui.wire.machines.status import MachineNeedsUpgrade, NotInstalledOnMachine
 
 if TYPE_CHECKING:
+    from sot_tui.client.machines.stored import RemoteMachine
     from sot_tui.comm.home import CommHome
     from sot_tui.setup.doctor.finding import DoctorCheckInputs, DoctorFinding
-    from sot_tui.wire.machines.stored import RemoteMachine
 
 
 def check_for_other_sotd_on_path(_subject: DoctorCheckInputs) -> list[DoctorFinding]:
@@ -57,7 +57,7 @@ def check_machines(subject: DoctorCheckInputs) -> list[DoctorFinding]:
 
 
 def _check_machine(home: CommHome, machine: RemoteMachine) -> list[DoctorFinding]:
-    from sot_tui.wire.machines.daemon_connection import RemoteDaemonConnection  # noqa: PLC0415  (as above)
+    from sot_tui.client.machines.daemon_connection import RemoteDaemonConnection  # noqa: PLC0415  (as above)
 
     add = f"sot-tui machine add {quote_for_shell(machine.target)}"
     try:
@@ -77,7 +77,7 @@ def _check_machine(home: CommHome, machine: RemoteMachine) -> list[DoctorFinding
 
 def _check_sending(home: CommHome, machine: RemoteMachine) -> list[DoctorFinding]:
     """Ask the machine what a first plan asks, and report why that would be refused."""
-    from sot_tui.wire.machines import git_access  # noqa: PLC0415  (as above)
+    from sot_tui.client.machines import git_access  # noqa: PLC0415  (as above)
 
     refusal = f"no project can be sent to {machine.name}"
     try:

@@ -7,9 +7,9 @@ from contextlib import suppress
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.caller.tmux_clipboard import EnclosingTmux, query_tmux
 from sot_tui.setup.doctor.finding import DoctorFinding, fault, ok, warn
 from sot_tui.setup.terminal_locale import is_utf8_locale
+from sot_tui.setup.tmux_clipboard import EnclosingTmux, query_tmux
 
 if TYPE_CHECKING:
     from sot_tui.setup.doctor.finding import DoctorCheckInputs

@@ -22,13 +22,13 @@ from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.base import about, paths, program
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.client import endpoints
+from sot_tui.client.local_engine import LocalEngineClient
 from sot_tui.comm.home import CommHome
+from sot_tui.git.confinement.system import SystemConfinement
 from sot_tui.setup import services
 from sot_tui.setup.doctor.finding import DoctorFinding, FindingLevel, fault, ok
 from sot_tui.setup.self_test import stand_in_agent
-from sot_tui.wire import endpoints
-from sot_tui.wire.local_engine import LocalEngineClient
-from sot_tui.work.confinement.system import SystemConfinement
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping

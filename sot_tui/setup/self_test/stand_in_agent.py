@@ -11,7 +11,7 @@ import subprocess
 import sys
 import time
 
-from sot_tui.caller.user_check import AGENT_VARIABLES
+from sot_tui.identity.user_check import AGENT_VARIABLES
 
 MODULE = "sot_tui.setup.self_test.stand_in_agent"
 SESSION_ID = "5e1f7e57-0000-4000-8000-000000000001"

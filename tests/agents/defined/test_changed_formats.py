@@ -8,8 +8,8 @@ from sot_tui.agents import catalog
 from sot_tui.agents.definition import AgentDefinition
 from sot_tui.agents.releases import versions
 from sot_tui.agents.report import TITLE, StatusReport
+from sot_tui.agents.sessions.turn_mark import TurnMark
 from sot_tui.agents.transcripts.reading.format_check import has_unknown_format
-from sot_tui.base.git.turn_mark import TurnMark
 from sot_tui.engine.terminals.recognition import screen_check
 from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
 from sot_tui.fleet.reading import format_warnings

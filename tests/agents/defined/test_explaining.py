@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from sot_tui.agents import catalog
+from sot_tui.cli.commands.recordings import record as record_verb, screen
 from sot_tui.engine.terminals.recognition import screen_check, service
-from sot_tui.engine.terminals.recordings import record_verb, screen_verb
 from tests.agents.defined.test_own_agent import STARTS_AT_ONCE, TITLES, WHOLE, define
 from tests.support.machine import machine
 from tests.support.polling import until
@@ -97,7 +97,7 @@ def test_screen_uses_the_patterns_of_the_recorded_or_chosen_agent(tmp_path, defi
     definition_file.write_text(
         "screen = { working = 'busy', idle = 'rest' }\ninput.mark = '>'\nendings.failed = 'Oops'"
     )
-    assert screen_verb.main([record(tmp_path, recorded), "--json", *options]) == 0
+    assert screen.main([record(tmp_path, recorded), "--json", *options]) == 0
     verdict = json.loads(capsys.readouterr().out)
     assert (verdict["state"], verdict["prompt"], verdict["wake"]) == ("idle", "free", "type")
     matches = by_label(verdict["matches"])
@@ -107,14 +107,14 @@ def test_screen_uses_the_patterns_of_the_recorded_or_chosen_agent(tmp_path, defi
 
 def test_screen_refuses_an_agent_without_a_valid_definition(tmp_path, definition_file):
     path = record(tmp_path, "robin")
-    assert screen_verb.main([path, "--agent", "wren"]) == 2
-    with pytest.raises(screen_verb.InvalidRecording, match="robin is not defined here"):
-        screen_verb.main([path])
+    assert screen.main([path, "--agent", "wren"]) == 2
+    with pytest.raises(screen.InvalidRecording, match="robin is not defined here"):
+        screen.main([path])
     definition_file.write_text("[titles")
-    with pytest.raises(screen_verb.InvalidRecording, match=r"is broken: .*robin\.toml"):
-        screen_verb.main([path])
+    with pytest.raises(screen.InvalidRecording, match=r"is broken: .*robin\.toml"):
+        screen.main([path])
 
 
 def test_screen_says_when_it_guesses_the_agent(tmp_path, capsys):
-    screen_verb.main([record(tmp_path, None)])
+    screen.main([record(tmp_path, None)])
     assert "Claude Code, built in (a guess" in capsys.readouterr().out

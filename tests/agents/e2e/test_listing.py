@@ -6,12 +6,12 @@ import sys
 
 import pytest
 
+from sot_tui.cli.commands.machines.listings import format_remote_agents
+from sot_tui.cli.commands.machines.survey import MachineReply
+from sot_tui.client.machines.stored import RemoteMachine
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.fleet.planned import task_file
 from sot_tui.fleet.planned.task_file import RUNNING, StoredTask, TaskFileContents
-from sot_tui.verbs.machines.listings import format_remote_agents
-from sot_tui.verbs.machines.survey import MachineReply
-from sot_tui.wire.machines.stored import RemoteMachine
 from tests.agents.e2e.test_sessions import claude, process
 from tests.agents.e2e.test_states import do, hook, report, started
 from tests.planned.stand_ins import commit, git, make_task

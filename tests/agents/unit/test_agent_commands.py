@@ -4,16 +4,16 @@ from types import SimpleNamespace
 
 import pytest
 
+from sot_tui.cli.commands import despawn, prompt_channel
+from sot_tui.cli.commands.worktree import changes
+from sot_tui.cli.shared import fleet_snapshot, text_listing
+from sot_tui.cli.shared.planned import command as planning
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.fleet import labels
 from sot_tui.fleet.reading import scan
 from sot_tui.fleet.values.states import State
 from sot_tui.history import finished as finished_turns
 from sot_tui.history.files import TranscriptArchive
-from sot_tui.verbs import despawn, prompt_channel
-from sot_tui.verbs.shared import fleet_snapshot, text_listing
-from sot_tui.verbs.shared.planned import command as planning
-from sot_tui.verbs.worktree import changes
 from tests.planned.stand_ins import make_task
 from tests.support.in_process_commands import run
 from tests.support.screens.scenes import Scene

@@ -20,7 +20,7 @@ pytestmark = [pytest.mark.e2e, pytest.mark.daemon, pytest.mark.skipif(sys.platfo
 SEND = """
 import os, sys
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.wire.local_engine import LocalEngineClient
+from sot_tui.client.local_engine import LocalEngineClient
 LocalEngineClient(get_current_comm_home(), os.environ).run_command("send", to="asker", text=sys.argv[1])
 """
 

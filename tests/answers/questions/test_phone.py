@@ -10,11 +10,11 @@ from pathlib import Path
 
 import pytest
 
+from sot_tui.client import daemon_lock
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.notify import hook, settings, socket_lines
 from sot_tui.notify.phone import switch
 from sot_tui.notify.socket_lines import NotifyRequestFrame
-from sot_tui.wire import daemon_lock
 from tests.answers.questions.conftest import read_event_log, start_daemon
 from tests.answers.questions.ntfy_server import TOKEN, TOPIC, Phone, button_labels
 from tests.answers.questions.question_sessions import COMMAND, QuestionSession

@@ -9,14 +9,14 @@ import pytest
 
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError
-from sot_tui.caller import replying
+from sot_tui.client import replying
+from sot_tui.client.local_engine import EngineRefusal, LocalEngineClient
 from sot_tui.comm import mounts, questions
 from sot_tui.comm.home import ensure_comm_home, get_current_comm_home
 from sot_tui.fleet import needs, open_questions
 from sot_tui.fleet.values.fleet import Fleet
 from sot_tui.fleet.values.mail import InboxSummary
 from sot_tui.fleet.values.registry import RegistryEntry
-from sot_tui.wire.local_engine import EngineRefusal, LocalEngineClient
 from tests.answers.questions.conftest import read_event_log
 from tests.answers.questions.question_sessions import COMMAND, QuestionSession
 from tests.support.polling import until

@@ -5,7 +5,7 @@ from textual.events import MouseDown, MouseUp
 
 from sot_tui.agents.channels.request_form import OWN_WORDS
 from sot_tui.base.errors import SotError
-from sot_tui.caller.replying import SentAnswer
+from sot_tui.client.replying import SentAnswer
 from sot_tui.engine.client import AnswerAgentRequest, AnswerDialog, CommandOutcome, TerminalDialogContent
 from sot_tui.screens.answers import questions, rows
 from sot_tui.screens.dialogs.confirm import ConfirmDialog

@@ -7,6 +7,7 @@ from hypothesis import given, strategies as st
 
 from sot_tui.agents.channels import blanks, hook_forms
 from sot_tui.agents.channels.request_form import format_name_value_lines
+from sot_tui.cli.commands import needs
 from sot_tui.engine.answers.pending import PendingRequest
 from sot_tui.engine.client import TerminalDialogContent
 from sot_tui.fleet.values.requests import KEYS, PendingAgentRequest
@@ -16,7 +17,6 @@ from sot_tui.notify.settings import PushTarget
 from sot_tui.screens import show
 from sot_tui.screens.answers import questions, rows
 from sot_tui.screens.answers.code_lines import wrap_code_line
-from sot_tui.verbs import needs
 from sot_tui.wake import choices
 from sot_tui.wake.terminal import TerminalEmulator
 

@@ -14,12 +14,12 @@ from sot_tui.agents.report import StatusReport
 from sot_tui.agents.sessions.session import Session
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
+from sot_tui.client.hook_to_engine import ANSWER_CONFIRMED
 from sot_tui.engine.answers import dialog_labels, hook_requests, hook_socket
 from sot_tui.engine.answers.pending import NOT_CONFIRMED, TOO_LATE, PendingRequests
 from sot_tui.engine.client import AnswerAgentRequest
 from sot_tui.fleet import needs
 from sot_tui.hooks.hook_input import HookInput
-from sot_tui.wire.hook_to_engine import ANSWER_CONFIRMED
 from tests.answers.request_scene import (
     SESSION,
     core,

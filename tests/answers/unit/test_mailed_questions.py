@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 from sot_tui.agents.channels.request_form import DECLINED
-from sot_tui.caller.replying import SentAnswer
+from sot_tui.client.replying import SentAnswer
 from sot_tui.comm import questions
 from sot_tui.engine.answers import mail_questions
 from sot_tui.engine.client import AnswerAgentRequest, SendMessage

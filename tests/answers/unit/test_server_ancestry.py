@@ -2,7 +2,7 @@
 
 import pytest
 
-from sot_tui.caller.ancestry import AncestorChain, AncestorProcess, analyze_ancestry
+from sot_tui.identity.ancestry import AncestorChain, AncestorProcess, analyze_ancestry
 
 OWN = "codex app-server --listen unix:///a"
 SHARED = "codex app-server --listen unix:// --managed-daemon"

@@ -5,11 +5,11 @@ import pytest
 from sot_tui.agents.report import StatusReport
 from sot_tui.agents.sessions.session import BY_QUEUE, BY_SERVER, BY_SIGNAL_FILE, INTERRUPTED, Session
 from sot_tui.base.disk import Disk
-from sot_tui.caller import announced_mail
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.comm.inbox import UnreadCount
 from sot_tui.fleet import explanation, notice_policy
 from sot_tui.fleet.roster import get_roster
+from sot_tui.identity import announced_mail
 from tests.support.screens.fleets import NOW, fleet_with_rows
 
 BATCH = UnreadCount(2, 5, newest=5)

@@ -16,10 +16,10 @@ from collections import defaultdict
 from dataclasses import MISSING, fields, is_dataclass
 from pathlib import Path
 
-from sot_tui import cli
 from sot_tui.agents import custom_agents
 from sot_tui.base.json_values import list_json_fields
 from sot_tui.base.options import parse_options_from_usage
+from sot_tui.cli import dispatch
 from sot_tui.engine.client import COMMANDS
 from sot_tui.keys import keymap, settings, table
 from tests.compat.packed_home import wait_for_phases
@@ -63,7 +63,7 @@ def format_record(record):
 
 def test_commands_keep_their_flags(machine):
     """The parser reads its options from the help, so this is what each command accepts."""
-    helps = {verb: machine.run(verb, "--help") for verb in cli.VERBS}
+    helps = {verb: machine.run(verb, "--help") for verb in dispatch.VERBS}
     helps["sot-tui"] = machine.run("--help")
     helps["sotd"] = subprocess.check_output(["sotd", "--help"], text=True)
     observed = {}

@@ -17,9 +17,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from sot_tui.base.git.task_records import Outcome, read_task_records
 from sot_tui.base.machine_name import machine_name_file_path
 from sot_tui.comm.home import get_current_comm_home
+from sot_tui.git.outcomes.task_records import Outcome, read_task_records
 from sot_tui.migrations.home import steps as home_steps, tasks as home_tasks
 from sot_tui.migrations.home.start import migrate_for_engine
 from sot_tui.migrations.repository import steps as repository_steps

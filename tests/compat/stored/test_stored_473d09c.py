@@ -3,8 +3,8 @@
 import json
 import os
 
-from sot_tui.caller.start_defaults import read_start_defaults
 from sot_tui.comm.home import CommHome
+from sot_tui.spawn.start_defaults import read_start_defaults
 from tests.compat.packed_home import read_tasks, wait_for_fleet_field, wait_for_phases
 from tests.compat.release import run
 from tests.compat.release_473d09c import PHASES

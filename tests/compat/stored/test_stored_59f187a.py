@@ -8,7 +8,7 @@ import pytest
 
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.fleet.user_marks import UserPreferencesFile
-from sot_tui.work.reviews.store import ReviewStore
+from sot_tui.git.reviews.store import ReviewStore
 from tests.answers.scripted_claude import answer_socket_path
 from tests.compat.release import document, run
 from tests.compat.release_59f187a import COUPONS, WORKTREE, read_agent_start

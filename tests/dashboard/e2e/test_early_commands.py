@@ -8,11 +8,11 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui import cli
 from sot_tui.base import start_lock
 from sot_tui.base.clock import SystemClock
+from sot_tui.cli import dispatch
+from sot_tui.client import endpoints
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.wire import endpoints
 from tests.support.e2e.terminal import Terminal
 from tests.support.polling import until
 
@@ -52,7 +52,7 @@ def test_command_waits_for_an_engine_that_has_not_even_taken_its_lock(comm_home,
             until((folder / "starting").exists)
             monkeypatch.setattr(start_lock, "WAIT_SECS", 60)
             monkeypatch.setattr(SystemClock, "sleep", let_engine_go_on)
-            assert cli.main(["needs", "--json"]) == 0
+            assert dispatch.main(["needs", "--json"]) == 0
         finally:
             (folder / "go").touch()
         assert json.loads(capfd.readouterr().out)["away"] is False  # only an engine knows
@@ -66,7 +66,7 @@ def test_command_waits_for_an_engine_whose_socket_does_not_listen_yet(monkeypatc
     monkeypatch.setattr(start_lock, "WAIT_SECS", 0)
     with start_lock.holding(os.environ), socket.socket(socket.AF_UNIX) as listener:
         listener.bind(str(path))
-        assert cli.main(["away", "off"]) == 1
+        assert dispatch.main(["away", "off"]) == 1
     assert "is still starting" in capfd.readouterr().err
 
 
@@ -74,7 +74,7 @@ def test_command_waits_for_an_engine_whose_socket_does_not_listen_yet(monkeypatc
 def test_wait_for_an_engine_has_an_end_and_none_begins_without_one(monkeypatch, capfd):
     monkeypatch.setattr(start_lock, "WAIT_SECS", 0)
     with start_lock.holding(os.environ):
-        assert cli.main(["away", "off"]) == 1
+        assert dispatch.main(["away", "off"]) == 1
     assert "is still starting" in capfd.readouterr().err
-    assert cli.main(["away", "off"]) == 1
+    assert dispatch.main(["away", "off"]) == 1
     assert "is still starting" not in capfd.readouterr().err

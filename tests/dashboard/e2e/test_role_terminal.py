@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from sot_tui.client import daemon_lock
 from sot_tui.comm.home import CommHome
-from sot_tui.wire import daemon_lock
 from tests.support.e2e.terminal import Terminal, list_user_inboxes
 from tests.support.screens.real_engine import put_entries
 from tests.system.unit.engine.test_hosting import everything

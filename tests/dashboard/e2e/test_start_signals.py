@@ -19,8 +19,8 @@ import pexpect
 import pytest
 
 from sot_tui.base.process_proof import SystemProcessInfo
+from sot_tui.client import daemon_lock
 from sot_tui.comm import registry
-from sot_tui.wire import daemon_lock
 from tests.support.e2e.terminal import list_user_inboxes
 from tests.support.oracles import screen_text
 from tests.support.polling import until

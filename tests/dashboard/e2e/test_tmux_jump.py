@@ -7,8 +7,8 @@ import subprocess
 
 import pytest
 
+from sot_tui.agents.sessions import tmux_jump
 from sot_tui.agents.sessions.session import Session
-from sot_tui.caller import tmux_jump
 from tests.support.programs import require_program
 
 

@@ -9,8 +9,8 @@ import termios
 import pytest
 
 import sot_tui
+from sot_tui.client import daemon_lock
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.wire import daemon_lock
 from tests.support.e2e.terminal import Terminal
 
 pytestmark = pytest.mark.e2e

@@ -19,7 +19,7 @@ from aiohttp import test_utils, web
 
 from sot_tui.base.config import load_config
 from sot_tui.screens.terminals.question import READ_SECS
-from sot_tui.web_page.key_bar import render_key_bar
+from sot_tui.web.key_bar import render_key_bar
 from tests.dashboard.e2e.web.browser import DEADLINE_S, browser, tunnel
 from tests.support.machine import AgentInRow
 from tests.support.polling import until

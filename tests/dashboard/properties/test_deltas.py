@@ -12,13 +12,9 @@ from hypothesis import strategies as st
 from sot_tui.agents.report import BackgroundTask, StatusReport
 from sot_tui.agents.sessions.handle_links import HandleSessionLink
 from sot_tui.agents.sessions.session import AsyncQuestion, Session
+from sot_tui.agents.sessions.turn_mark import TurnMark
 from sot_tui.agents.sessions.usage import RateLimitWindow, SessionUsage
 from sot_tui.base import json_values
-from sot_tui.base.git.check import CheckState, PassEvidence, TurnEnd, WorkCheck, WorkDoubts
-from sot_tui.base.git.decisions import DecidedWork, Decision
-from sot_tui.base.git.offers import Offer, OfferedTask
-from sot_tui.base.git.status import ChangedFile, ChangedFileAndLineCounts, GitStatus, PredictedConflict
-from sot_tui.base.git.turn_mark import TurnMark
 from sot_tui.fleet.lifecycle.records import MissingFolder, StartedTask
 from sot_tui.fleet.merges import MergedTask, MergeQueueEntry, MergeState
 from sot_tui.fleet.planned.conditions import StartCondition
@@ -37,7 +33,11 @@ from sot_tui.fleet.values.registry_lock import RegistryLockPhase, RegistryLockRe
 from sot_tui.fleet.values.requests import PendingAgentRequest
 from sot_tui.fleet.values.states import State
 from sot_tui.fleet.values.terminals import FormatWarning, RowSnapshot
-from sot_tui.pulls.values import CombinedRequestPart, PullRequest, PullRequestStatus, ReturnedTask
+from sot_tui.git.checks.check import CheckState, PassEvidence, TurnEnd, WorkCheck, WorkDoubts
+from sot_tui.git.decisions.decisions import DecidedWork, Decision
+from sot_tui.git.merges.pending.offers import Offer, OfferedTask
+from sot_tui.git.pulls.values import CombinedRequestPart, PullRequest, PullRequestStatus, ReturnedTask
+from sot_tui.git.status import ChangedFile, ChangedFileAndLineCounts, GitStatus, PredictedConflict
 from tests.support.examples import given_few_or_many
 
 if TYPE_CHECKING:

@@ -9,9 +9,6 @@ from sot_tui.agents.report import BackgroundTask, StatusReport
 from sot_tui.agents.sessions.handle_links import HandleSessionLink
 from sot_tui.agents.sessions.session import Session
 from sot_tui.base.clock import format_timestamp
-from sot_tui.base.git.check import CheckState, WorkCheck
-from sot_tui.base.git.decisions import Decision
-from sot_tui.base.git.status import ChangedFileAndLineCounts, GitStatus
 from sot_tui.fleet import overview
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.lifecycle.phases import Phase
@@ -27,7 +24,10 @@ from sot_tui.fleet.values.registry import RegistryEntry
 from sot_tui.fleet.values.requests import MAIL, PendingAgentRequest
 from sot_tui.fleet.values.states import State
 from sot_tui.fleet.values.terminals import RowSnapshot
-from sot_tui.pulls.values import PullRequest, PullRequestStatus
+from sot_tui.git.checks.check import CheckState, WorkCheck
+from sot_tui.git.decisions.decisions import Decision
+from sot_tui.git.pulls.values import PullRequest, PullRequestStatus
+from sot_tui.git.status import ChangedFileAndLineCounts, GitStatus
 from sot_tui.screens.list.entry_text import EntryTextCache, collect_entry_text
 from sot_tui.screens.window_state import DashboardState
 from tests.support.examples import given_few_or_many

@@ -6,6 +6,7 @@ import asyncio
 from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING
 
+from sot_tui.client import endpoints
 from sot_tui.engine.client import CreateRow, StopAgentTerminal
 from sot_tui.engine.window.connection import EngineConnection
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
@@ -14,7 +15,6 @@ from sot_tui.fleet.terminals import describe_how_program_ended
 from sot_tui.fleet.values.registry_lock import RegistryLockPhase
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.recover import LockRecoveryDialog
-from sot_tui.wire import endpoints
 from tests.support.screens.real_engine import OpenDashboard, entry, hold_lock, kill, put_entries
 from tests.system.unit.engine.test_clients import DONE, engine_at, environ
 

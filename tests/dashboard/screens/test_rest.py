@@ -4,9 +4,9 @@ import asyncio
 
 import pytest
 
-from sot_tui.base.git.offers import Offer
 from sot_tui.fleet import overview
 from sot_tui.fleet.values.fleet import Fleet
+from sot_tui.git.merges.pending.offers import Offer
 from sot_tui.screens import key_queue, themes
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.list import entry_text

@@ -2,10 +2,10 @@
 
 import pytest
 
-from sot_tui.base.git.status import GitStatus
 from sot_tui.engine import client as commands
 from sot_tui.engine.client import CommandOutcome
 from sot_tui.fleet.values.terminals import RowSnapshot
+from sot_tui.git.status import GitStatus
 from sot_tui.screens.dialogs.confirm import DISCARD
 from sot_tui.screens.list import ending
 from tests.dashboard.unit.list_window import OUTAGE, Window, change, clock, make_read_only, sent, tasks

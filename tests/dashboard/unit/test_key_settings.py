@@ -4,6 +4,7 @@ import pytest
 from textual.events import Key
 
 from sot_tui.base.config import load_config
+from sot_tui.cli.commands import info
 from sot_tui.keys import names
 from sot_tui.keys.contexts import KeyContext
 from sot_tui.keys.keymap import Keymap, get_default_keys
@@ -11,7 +12,6 @@ from sot_tui.keys.names import parse_key
 from sot_tui.keys.settings import get_section_name_for_key_context, load_keymap
 from sot_tui.keys.table import TABLE
 from sot_tui.screens import actions
-from sot_tui.verbs import info
 
 
 @pytest.fixture

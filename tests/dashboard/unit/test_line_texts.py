@@ -3,8 +3,7 @@
 import pytest
 
 from sot_tui.agents.report import StatusReport
-from sot_tui.base.git.check import CheckState, TurnEnd, WorkCheck, WorkDoubts
-from sot_tui.base.git.status import GitStatus
+from sot_tui.cli.commands.needs import _format_pending_request
 from sot_tui.fleet.needs import list_items_needing_user
 from sot_tui.fleet.overview import quote_title
 from sot_tui.fleet.queue_file import StoredPrompt, StoredPromptQueue
@@ -13,6 +12,8 @@ from sot_tui.fleet.terminals import ENDED_BY_USER
 from sot_tui.fleet.turns.last_turn import get_turn
 from sot_tui.fleet.values.mail import InboxSummary, MailCountStatus
 from sot_tui.fleet.values.registry import RegistryReadResult, RegistryReadStatus
+from sot_tui.git.checks.check import CheckState, TurnEnd, WorkCheck, WorkDoubts
+from sot_tui.git.status import GitStatus
 from sot_tui.screens import show
 from sot_tui.screens.list import arranging, entry_rows, entry_text, titles, wording
 from sot_tui.screens.list.empty_list import format_empty_list_text
@@ -24,7 +25,6 @@ from sot_tui.screens.terminals.heading import format_pane_header
 from sot_tui.screens.widgets.lines import fit_span
 from sot_tui.screens.widgets.top_bar import TopBar
 from sot_tui.screens.window_state import DashboardState
-from sot_tui.verbs.needs import _format_pending_request
 from tests.dashboard.unit.list_window import OUTAGE, Window, change, change_row, clock, draw, make_read_only
 from tests.support.screens.fleets import DEAD_HOLDER_LOCK, NOW, agents, entry, fleet
 from tests.support.screens.night import Night

@@ -18,12 +18,12 @@ from sot_tui.engine.client import (
 )
 from sot_tui.engine.command_types import terminals
 from sot_tui.fleet.planned.values import PROMPT_CHARS
+from sot_tui.git.working_copy.values import ProjectQuestion, ProjectRecipe
 from sot_tui.screens.dialogs import project
 from sot_tui.screens.start_form import dialog as form_dialog, starter, suggestions as form_suggestions
 from sot_tui.screens.start_form.dialog import StartAgentDialog
 from sot_tui.screens.start_form.form import HERE, WORKTREE, FormError, StartAgentForm
 from sot_tui.screens.window_state import DashboardState
-from sot_tui.work.working_copy.values import ProjectQuestion, ProjectRecipe
 from tests.answers.request_scene import returning
 from tests.support.screens.pilot import patient_pilot
 from tests.support.screens.scenes import Scene, open_scene

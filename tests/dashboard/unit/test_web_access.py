@@ -9,9 +9,8 @@ import pytest
 from aiohttp.test_utils import make_mocked_request
 from yarl import URL
 
-from sot_tui import web
 from sot_tui.base.process_backends import procfs
-from sot_tui.web_page import routes
+from sot_tui.web import routes, server
 
 pytestmark = pytest.mark.guard
 
@@ -32,10 +31,10 @@ async def address(monkeypatch):
     printed = loop.create_future()
     handlers = {}
     monkeypatch.setattr(routes, "create_page_app", create_page_app)
-    monkeypatch.setattr(web, "write_stdout", printed.set_result)
+    monkeypatch.setattr(server, "write_stdout", printed.set_result)
     monkeypatch.setattr(loop, "add_signal_handler", handlers.__setitem__)
     monkeypatch.setattr(procfs, "find_tcp_socket_owners", lambda *_: {0})
-    serving = asyncio.create_task(web._serve_dashboard(0, writes=False))
+    serving = asyncio.create_task(server._serve_dashboard(0, writes=False))
     yield URL((await printed).strip())
     handlers[signal.SIGTERM]()
     await serving
@@ -69,4 +68,4 @@ async def test_request_from_an_unknown_sender_counts_as_coming_from_another_user
     monkeypatch.setattr(procfs, "find_tcp_socket_owners", lambda *_: set())
     request = make_mocked_request("GET", "/")
     request.transport.get_extra_info.side_effect = lambda *_: None
-    assert web._is_from_another_os_user(request)
+    assert server._is_from_another_os_user(request)

@@ -8,7 +8,8 @@ from textual.app import App
 from textual.events import Paste
 
 from sot_tui.base.errors import SotError
-from sot_tui.base.git.status import ChangedFile
+from sot_tui.git.reviews.values import FileDiff
+from sot_tui.git.status import ChangedFile
 from sot_tui.screens import themes
 from sot_tui.screens.list.nav import AgentListScreen
 from sot_tui.screens.reviews.folding import DiffFolding
@@ -17,7 +18,6 @@ from sot_tui.screens.widgets.field import TextField
 from sot_tui.screens.widgets.lines import LineList
 from sot_tui.screens.widgets.reader import TextViewer
 from sot_tui.screens.widgets.suggestions import Autocomplete
-from sot_tui.work.reviews.values import FileDiff
 from tests.dashboard.unit.list_window import clock, ignore
 from tests.support.screens.fake_viewer import FakeViewer
 from tests.support.screens.pilot import patient_pilot

@@ -8,7 +8,7 @@ import pytest
 from sot_tui.agents.conversations import PastConversation
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.errors import RefusedError
-from sot_tui.caller import replying
+from sot_tui.client import replying
 from sot_tui.comm import frames, inbox, questions, registry
 from sot_tui.comm.names import NOTICE_SENDER
 from sot_tui.comm.registry_lock import RegistryLockTimeout

@@ -9,7 +9,6 @@ import pytest
 
 from sot_tui.agents.sessions.session import Session
 from sot_tui.base.errors import RefusedError
-from sot_tui.caller import announced_mail
 from sot_tui.comm import inbox, registry
 from sot_tui.engine.client import (
     AnswerAgentRequest,
@@ -29,6 +28,7 @@ from sot_tui.fleet.values.engine import EngineRole
 from sot_tui.fleet.values.mail import InboxSummary
 from sot_tui.fleet.values.registry import RegistryEntry
 from sot_tui.fleet.values.requests import PendingAgentRequest
+from sot_tui.identity import announced_mail
 
 __all__ = ["mail_commands"]  # importing it registers its handlers
 pytestmark = pytest.mark.guard

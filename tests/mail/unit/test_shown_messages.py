@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 from hypothesis import HealthCheck, given, settings, strategies as st
 
-from sot_tui import cli
 from sot_tui.base.clock import format_timestamp
+from sot_tui.cli import dispatch
 from sot_tui.engine import fleet_events
 from sot_tui.engine.client import MarkMessagesShown
 from sot_tui.engine.commands import CommandContext
@@ -34,7 +34,7 @@ def run_verb(monkeypatch, capfd):
     def run(desk, *arguments):
         with monkeypatch.context() as patch:
             patch.setenv("SOT_COMM_HOME", desk.home.path)
-            assert cli.main(list(arguments)) == 0
+            assert dispatch.main(list(arguments)) == 0
         return capfd.readouterr().out
 
     return run

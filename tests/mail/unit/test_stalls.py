@@ -10,13 +10,13 @@ import pytest
 from sot_tui.agents.report import IDLE, WORKING, StatusReport
 from sot_tui.agents.sessions.session import BY_SERVER, BY_SIGNAL_FILE, INTERRUPTED, Session
 from sot_tui.base.clock import format_timestamp
-from sot_tui.caller import announced_mail
 from sot_tui.comm import inbox
 from sot_tui.engine.mail import stalls
 from sot_tui.fleet.lifecycle.waits import NO_PLACE
 from sot_tui.fleet.needs import list_items_needing_user
 from sot_tui.fleet.values.mail import InboxSummary, MailNoticeFailure
 from sot_tui.fleet.values.registry import RegistryEntry
+from sot_tui.identity import announced_mail
 from sot_tui.wake import policy, prompt
 from sot_tui.wake.intake import NOT_READING, InputIntake
 from tests.prompts.delivery.test_typing import Terminal, box

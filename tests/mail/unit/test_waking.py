@@ -11,11 +11,11 @@ import pytest
 from sot_tui.agents import conversations
 from sot_tui.base import paths
 from sot_tui.base.clock import format_timestamp
-from sot_tui.caller import announced_mail
 from sot_tui.comm import inbox
 from sot_tui.engine.client import YesNoUnknown
 from sot_tui.engine.mail import waking
 from sot_tui.engine.terminals.row import Row, TerminalPhase
+from sot_tui.identity import announced_mail
 from sot_tui.wake.intake import NOT_SHOWN, InputIntake
 from sot_tui.wake.prompt import WAKE_LINE
 from tests.prompts.delivery.test_typing import CLOSED, ENTER, MOVED, SHOWN, UNSHOWN, Terminal, box, gemini

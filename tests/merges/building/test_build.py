@@ -2,11 +2,11 @@
 
 import pytest
 
-from sot_tui.work.merges import hooks
-from sot_tui.work.merges.build import is_plain_fast_forward
-from sot_tui.work.merges.context import MergeFailureReason
-from sot_tui.work.merges.plan import MergeOptions
-from sot_tui.work.merges.workbench import Workbench
+from sot_tui.git.merges import hooks
+from sot_tui.git.merges.build import is_plain_fast_forward
+from sot_tui.git.merges.context import MergeFailureReason
+from sot_tui.git.merges.plan import MergeOptions
+from sot_tui.git.merges.workbench import Workbench
 from tests.merges.prepared import catch_stop, with_commits
 
 pytestmark = pytest.mark.guard

@@ -4,13 +4,13 @@ import os
 
 import pytest
 
-from sot_tui.work.merges import workbench
-from sot_tui.work.merges.context import MergeFailureReason, MergeStage
-from sot_tui.work.merges.plan import MergeOptions
-from sot_tui.work.merges.scratch import ScratchWorktree
-from sot_tui.work.merges.vetting.hook_verdict import WholeChange
-from sot_tui.work.merges.workbench import Workbench
-from sot_tui.work.remove_worktree import RemovalConsent
+from sot_tui.git.merges import workbench
+from sot_tui.git.merges.context import MergeFailureReason, MergeStage
+from sot_tui.git.merges.plan import MergeOptions
+from sot_tui.git.merges.scratch import ScratchWorktree
+from sot_tui.git.merges.vetting.hook_verdict import WholeChange
+from sot_tui.git.merges.workbench import Workbench
+from sot_tui.git.remove_worktree import RemovalConsent
 from tests.merges.prepared import build_task, catch_stop, raising, with_commits
 
 pytestmark = pytest.mark.guard

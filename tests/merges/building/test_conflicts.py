@@ -6,15 +6,15 @@ from types import SimpleNamespace
 import pytest
 
 from sot_tui.base.errors import UnreadableError
-from sot_tui.work import changes, tree_edits
-from sot_tui.work.branches import base_branch
-from sot_tui.work.conflicts import mechanical, send_back
-from sot_tui.work.conflicts.mechanical import LockConflict
-from sot_tui.work.merges import dry_run, relocking
-from sot_tui.work.merges.plan import MergeOptions
-from sot_tui.work.merges.workbench import Workbench
-from sot_tui.work.reviews.store import ReviewStore
-from sot_tui.work.timed_process import GitReader
+from sot_tui.git import changes, tree_edits
+from sot_tui.git.branches import base_branch
+from sot_tui.git.conflicts import mechanical, send_back
+from sot_tui.git.conflicts.mechanical import LockConflict
+from sot_tui.git.merges import dry_run, relocking
+from sot_tui.git.merges.plan import MergeOptions
+from sot_tui.git.merges.workbench import Workbench
+from sot_tui.git.reviews.store import ReviewStore
+from sot_tui.git.timed_process import GitReader
 from tests.merges.prepared import catch_stop
 
 pytestmark = pytest.mark.guard

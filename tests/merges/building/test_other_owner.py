@@ -5,9 +5,9 @@ import subprocess
 import pytest
 
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.work import side_folders
-from sot_tui.work.merges import plan as plans, planning
-from sot_tui.work.merges.context import MergeContext
+from sot_tui.git import side_folders
+from sot_tui.git.merges import plan as plans, planning
+from sot_tui.git.merges.context import MergeContext
 from tests.merges.project import merge_one
 from tests.support import git_3
 from tests.worktrees.e2e.test_worktrees import PERSON

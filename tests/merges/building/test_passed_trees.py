@@ -5,7 +5,7 @@ import time
 
 import pytest
 
-from sot_tui.work.merges import passed_trees
+from sot_tui.git.merges import passed_trees
 
 pytestmark = pytest.mark.guard
 

@@ -10,8 +10,8 @@ import pytest
 from hypothesis import HealthCheck, Phase, assume, event, example, given, settings, strategies as st
 
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.work.merges import plan as plans, planning
-from sot_tui.work.merges.context import MergeContext
+from sot_tui.git.merges import plan as plans, planning
+from sot_tui.git.merges.context import MergeContext
 from tests.merges.project import merge_one, rehearse_one
 from tests.worktrees.e2e.test_worktrees import PERSON
 

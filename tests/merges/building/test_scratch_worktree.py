@@ -12,11 +12,11 @@ import pytest
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.work import ignored_files
-from sot_tui.work.merges import inspection, messages, plan as plans, planning, records, scratch as scratches
-from sot_tui.work.merges.context import MergeContext, MergeFailureReason, MergeStage
-from sot_tui.work.merges.scratch import ScratchWorktree
-from sot_tui.work.working_copy import disposable
+from sot_tui.git import ignored_files
+from sot_tui.git.merges import inspection, messages, plan as plans, planning, records, scratch as scratches
+from sot_tui.git.merges.context import MergeContext, MergeFailureReason, MergeStage
+from sot_tui.git.merges.scratch import ScratchWorktree
+from sot_tui.git.working_copy import disposable
 from tests.merges.prepared import MARKERS, with_commits
 from tests.merges.project import LONG_AGO, merge_one
 from tests.support.polling import until

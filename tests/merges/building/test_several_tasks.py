@@ -5,19 +5,19 @@ import os
 import pytest
 
 from sot_tui.agents.occupant import AgentOrShellInFolder
-from sot_tui.base.git.decision_file import write_decisions
-from sot_tui.base.git.decisions import Decision
-from sot_tui.base.git.task_records import Outcome, read_task_records
-from sot_tui.base.git.turn_mark import TurnMark
-from sot_tui.pulls.cache import PullRequestCache
-from sot_tui.pulls.values import CombinedRequest, CombinedTask, ReturnedTask
-from sot_tui.work import copies, ignored_files
-from sot_tui.work.decisions import recording
-from sot_tui.work.decisions.clearance import Clearance
-from sot_tui.work.merges import landing, planning, records, steps, uncommitted, wording
-from sot_tui.work.merges.context import MergeFailureReason, MergeResult, MergeStage
-from sot_tui.work.merges.plan import MergeOptions, find_repository
-from sot_tui.work.merges.upstream import Upstream
+from sot_tui.agents.sessions.turn_mark import TurnMark
+from sot_tui.git import copies, ignored_files
+from sot_tui.git.decisions import recording
+from sot_tui.git.decisions.clearance import Clearance
+from sot_tui.git.decisions.decision_file import write_decisions
+from sot_tui.git.decisions.decisions import Decision
+from sot_tui.git.merges import landing, planning, records, steps, uncommitted, wording
+from sot_tui.git.merges.context import MergeFailureReason, MergeResult, MergeStage
+from sot_tui.git.merges.plan import MergeOptions, find_repository
+from sot_tui.git.merges.upstream import Upstream
+from sot_tui.git.outcomes.task_records import Outcome, read_task_records
+from sot_tui.git.pulls.cache import PullRequestCache
+from sot_tui.git.pulls.values import CombinedRequest, CombinedTask, ReturnedTask
 from tests.merges.prepared import build_task, with_commits
 
 pytestmark = pytest.mark.guard

@@ -2,9 +2,9 @@
 
 import json
 
-from sot_tui.work import changes, new_worktree
-from sot_tui.work.branches import stacked
-from sot_tui.work.merges import uncommitted
+from sot_tui.git import changes, new_worktree
+from sot_tui.git.branches import stacked
+from sot_tui.git.merges import uncommitted
 from tests.merges.project import LONG_AGO
 from tests.merges.queue_driver import wait_until_listed
 from tests.pulls.local_github import git

@@ -8,8 +8,8 @@ import pytest
 
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
-from sot_tui.work import checkout
-from sot_tui.work.decisions import guard
+from sot_tui.git import checkout
+from sot_tui.git.decisions import guard
 from tests.merges.decisions.people import list_files, read_phases, start_chain
 from tests.merges.queue_driver import enqueue, states, wait_for_batch
 from tests.support.polling import until

@@ -7,8 +7,8 @@ import subprocess
 import pytest
 
 from sot_tui.fleet.lifecycle.phases import Cause
-from sot_tui.work import changes, checkout
-from sot_tui.work.conflict_forecast import ConflictForecaster
+from sot_tui.git import changes, checkout
+from sot_tui.git.conflict_forecast import ConflictForecaster
 from tests.merges.decisions.people import list_files, read_phases, start_chain, start_task
 from tests.merges.decisions.test_screens import open_on_idle_agents, press_on, see, wait_for_cause
 from tests.merges.project import LONG_AGO, files_in

@@ -6,14 +6,14 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui.base.git.decision_file import write_decisions
-from sot_tui.base.git.decisions import Decision
-from sot_tui.base.git.folder_ids import read_folder_id, write_folder_id
-from sot_tui.base.git.task_records import read_task_records
-from sot_tui.work.checkout import find_checkout
-from sot_tui.work.decisions import guard, recording
-from sot_tui.work.outcomes.lost_folders import restore_folder
-from sot_tui.work.outcomes.recording import record_work
+from sot_tui.git.checkout import find_checkout
+from sot_tui.git.decisions import guard, recording
+from sot_tui.git.decisions.decision_file import write_decisions
+from sot_tui.git.decisions.decisions import Decision
+from sot_tui.git.outcomes.folder_ids import read_folder_id, write_folder_id
+from sot_tui.git.outcomes.lost_folders import restore_folder
+from sot_tui.git.outcomes.recording import record_work
+from sot_tui.git.outcomes.task_records import read_task_records
 
 pytestmark = pytest.mark.guard
 

@@ -6,10 +6,10 @@ import pytest
 
 from sot_tui.agents.occupant import AgentOrShellInFolder
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.git.decision_file import write_decisions
-from sot_tui.base.git.decisions import Decision
-from sot_tui.work.checkout import find_checkout
-from sot_tui.work.decisions import chaining, guard, obstacles, recording
+from sot_tui.git.checkout import find_checkout
+from sot_tui.git.decisions import chaining, guard, obstacles, recording
+from sot_tui.git.decisions.decision_file import write_decisions
+from sot_tui.git.decisions.decisions import Decision
 
 
 @pytest.fixture

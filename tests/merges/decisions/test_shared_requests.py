@@ -2,7 +2,7 @@
 
 import pytest
 
-from sot_tui.work.pulls.combined.links import add_target
+from sot_tui.git.pulls.combined.links import add_target
 from tests.merges.decisions.people import User, list_files, read_phases
 from tests.pulls.local_github import git, github
 from tests.support.sweeps import sweep

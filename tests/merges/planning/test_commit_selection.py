@@ -3,8 +3,8 @@
 import pytest
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.work.merges import dry_run
-from sot_tui.work.merges.commits import select_commits_to_merge
+from sot_tui.git.merges import dry_run
+from sot_tui.git.merges.commits import select_commits_to_merge
 
 pytestmark = pytest.mark.guard
 

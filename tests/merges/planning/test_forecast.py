@@ -4,9 +4,9 @@ import tempfile
 
 import pytest
 
-from sot_tui.work import changes, conflict_forecast
-from sot_tui.work.merges import order, planning
-from sot_tui.work.merges.plan import MergeOptions
+from sot_tui.git import changes, conflict_forecast
+from sot_tui.git.merges import order, planning
+from sot_tui.git.merges.plan import MergeOptions
 from tests.support.programs import skip_for_missing
 
 pytestmark = pytest.mark.guard

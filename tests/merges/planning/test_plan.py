@@ -7,14 +7,14 @@ import pytest
 
 from sot_tui.agents.occupant import AgentOrShellInFolder
 from sot_tui.base.errors import RefusedError
-from sot_tui.work import earlier_changes, worktree_journal
-from sot_tui.work.branches import stacked
-from sot_tui.work.merges import dry_run, fast_forward, messages, planning, prompts, wording
-from sot_tui.work.merges.commits import OwnCommit
-from sot_tui.work.merges.hooks import GitHook
-from sot_tui.work.merges.inspection import MergeResultDefects
-from sot_tui.work.merges.plan import MergeOptions
-from sot_tui.work.remove_worktree import RemovalConsent
+from sot_tui.git import earlier_changes, worktree_journal
+from sot_tui.git.branches import stacked
+from sot_tui.git.merges import dry_run, fast_forward, messages, planning, prompts, wording
+from sot_tui.git.merges.commits import OwnCommit
+from sot_tui.git.merges.hooks import GitHook
+from sot_tui.git.merges.inspection import MergeResultDefects
+from sot_tui.git.merges.plan import MergeOptions
+from sot_tui.git.remove_worktree import RemovalConsent
 from tests.merges.prepared import raising, with_commits
 
 pytestmark = pytest.mark.guard

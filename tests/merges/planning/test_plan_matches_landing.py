@@ -4,8 +4,8 @@ import pytest
 
 from sot_tui.engine.client import PreviewMerges
 from sot_tui.engine.merges import previews
+from sot_tui.git.merges import order
 from sot_tui.screens.merges.proposal import MergeProposal
-from sot_tui.work.merges import order
 from tests.merges.prepared import MARKERS, build_task
 
 pytestmark = pytest.mark.guard
@@ -142,7 +142,7 @@ def test_commit_in_the_main_checkout_is_refused_for_markers_before_it_is_confirm
 
 
 def test_plan_says_so_if_the_uncommitted_files_were_not_tried(repo, monkeypatch):
-    monkeypatch.setattr("sot_tui.work.merges.uncommitted.MAX_FILE_BYTES", 1)
+    monkeypatch.setattr("sot_tui.git.merges.uncommitted.MAX_FILE_BYTES", 1)
     leave_markers(repo)
     (merge,) = propose(repo, repo.b).planned_merges
     assert dict(merge.description.facts)["Not tried"] == "The uncommitted files: one is too large"

@@ -1,9 +1,9 @@
 """The prompts about a merge are not shown on a task's page as the user's own words."""
 
 from sot_tui.agents.transcripts.reading.entries import ANSWER, PROMPT, TranscriptEntry
+from sot_tui.git.merges import prompts
+from sot_tui.git.merges.inspection import MergeResultDefects
 from sot_tui.screens.results.exchanges import describe_failure_in_prompt, pair_prompts_with_answers
-from sot_tui.work.merges import prompts
-from sot_tui.work.merges.inspection import MergeResultDefects
 from tests.merges.prepared import with_commits
 
 

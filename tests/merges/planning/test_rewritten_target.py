@@ -4,14 +4,14 @@ import re
 
 import pytest
 
-from sot_tui.base.git.ref_storage import has_ref_files
-from sot_tui.work import changes, conflict_forecast
-from sot_tui.work.branches import base_branch, kept_reflog
-from sot_tui.work.checkout import find_checkout
-from sot_tui.work.merges import landing, planning, undo, wording
-from sot_tui.work.merges.context import MergeFailureReason
-from sot_tui.work.merges.plan import MergeOptions
-from sot_tui.work.worktrees import WorktreeOrigin
+from sot_tui.git import changes, conflict_forecast
+from sot_tui.git.branches import base_branch, kept_reflog
+from sot_tui.git.branches.ref_storage import has_ref_files
+from sot_tui.git.checkout import find_checkout
+from sot_tui.git.merges import landing, planning, undo, wording
+from sot_tui.git.merges.context import MergeFailureReason
+from sot_tui.git.merges.plan import MergeOptions
+from sot_tui.git.worktrees import WorktreeOrigin
 from tests.merges.prepared import build_task
 from tests.support.programs import skip_for_missing
 

@@ -7,15 +7,15 @@ import pytest
 
 from sot_tui.agents.occupant import AgentOrShellInFolder
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.git.check import CheckState, TurnEnd, WorkCheck
 from sot_tui.engine.checks.store import CheckStore
 from sot_tui.engine.client import MergePreview, PreviewMerges, UserMergeOptions
 from sot_tui.engine.merges import previews
 from sot_tui.fleet.checks import merge_warnings
 from sot_tui.fleet.lifecycle.phases import Cause, Phase, TaskStatus
-from sot_tui.work.merges import planning
-from sot_tui.work.merges.context import MergeFailureReason
-from sot_tui.work.merges.inspection import MergeResultDefects
+from sot_tui.git.checks.check import CheckState, TurnEnd, WorkCheck
+from sot_tui.git.merges import planning
+from sot_tui.git.merges.context import MergeFailureReason
+from sot_tui.git.merges.inspection import MergeResultDefects
 from tests.merges.prepared import raising
 from tests.merges.queue.without_worker import FAILED, build_job, build_request, engine
 from tests.support.screens.fleets import agents, entry

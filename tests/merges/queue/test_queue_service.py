@@ -8,7 +8,6 @@ import pytest
 
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.git.landing import RESUME_HINT
 from sot_tui.base.json_values import encode_value
 from sot_tui.engine.client import (
     CancelMerges,
@@ -32,7 +31,8 @@ from sot_tui.engine.merges.commands import _undo_merge
 from sot_tui.engine.merges.queue import MergeQueue
 from sot_tui.engine.merges.store import MergeJobFile
 from sot_tui.fleet.merges import MergeState
-from sot_tui.work.merges.context import MergeResult
+from sot_tui.git.merges.context import MergeResult
+from sot_tui.git.merges.pending.expectation import RESUME_HINT
 from tests.merges.prepared import raising
 from tests.merges.queue.without_worker import (
     CANCELLED,

@@ -18,8 +18,8 @@ from sot_tui.engine.client import (
 from sot_tui.engine.merges import execution, worker
 from sot_tui.engine.merges.store import MergeJob
 from sot_tui.fleet.merges import MergeQueueEntry
-from sot_tui.work.merges import landing, planning, records, uncommitted
-from sot_tui.work.merges.context import MergeResult
+from sot_tui.git.merges import landing, planning, records, uncommitted
+from sot_tui.git.merges.context import MergeResult
 from tests.merges.prepared import raising, with_commits
 
 pytestmark = pytest.mark.guard

@@ -6,7 +6,6 @@ from dataclasses import replace
 import pytest
 from textual.widgets import Input
 
-from sot_tui.base.git.landing import LandingForecast
 from sot_tui.engine.client import (
     CancelMerges,
     CommandOutcome,
@@ -22,6 +21,7 @@ from sot_tui.engine.client import (
 )
 from sot_tui.fleet.merges import MergeQueueEntry, MergeState
 from sot_tui.fleet.values.engine import EngineRole
+from sot_tui.git.merges.pending.expectation import LandingForecast
 from sot_tui.screens.merges import landing_dialog, plan_dialog
 from sot_tui.screens.merges.file_choice import FileChoice
 from sot_tui.screens.merges.plan_dialog import MergeDialog

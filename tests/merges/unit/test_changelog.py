@@ -6,8 +6,8 @@ import random
 
 import pytest
 
-from sot_tui.work.conflicts import changelog
-from sot_tui.work.conflicts.changelog import is_changelog, merge_changelog
+from sot_tui.git.conflicts import changelog
+from sot_tui.git.conflicts.changelog import is_changelog, merge_changelog
 
 KEEP = "# Changelog\n\n## [Unreleased]\n{}\n## [1.0.0] - 2026-01-01\n\n### Added\n\n- First\n\n[1.0.0]: https://x/1\n"
 RST = "Version 2.0\n-----------\n\n{}\n\n{}\n\nVersion 1.0\n-----------\n\nReleased 2026-01-01\n\n-   First.\n"

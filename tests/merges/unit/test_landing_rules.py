@@ -4,10 +4,10 @@ from itertools import combinations
 
 import pytest
 
-from sot_tui.base.git.landing import LandingForecast, describe_check, summarize_landing
-from sot_tui.work.conflicts.send_back import StayingTask, chain_tasks
-from sot_tui.work.merges import relocking
-from sot_tui.work.merges.blame import find_first_failure
+from sot_tui.git.conflicts.send_back import StayingTask, chain_tasks
+from sot_tui.git.merges import relocking
+from sot_tui.git.merges.blame import find_first_failure
+from sot_tui.git.merges.pending.expectation import LandingForecast, describe_check, summarize_landing
 
 
 def land(count, fails):

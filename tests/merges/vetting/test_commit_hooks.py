@@ -2,8 +2,8 @@
 
 import pytest
 
-from sot_tui.work.merges import hooks
-from sot_tui.work.merges.context import MergeFailureReason
+from sot_tui.git.merges import hooks
+from sot_tui.git.merges.context import MergeFailureReason
 from tests.merges.prepared import MARKERS, build_task
 from tests.support.programs import skip_for_missing
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from sot_tui.work.merges import inspection
+from sot_tui.git.merges import inspection
 from tests.merges.prepared import MARKERS
 
 pytestmark = pytest.mark.guard

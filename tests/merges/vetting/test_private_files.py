@@ -2,10 +2,10 @@
 
 import pytest
 
-from sot_tui.work import ignored_files
-from sot_tui.work.merges import planning, wording
-from sot_tui.work.merges.context import MergeFailureReason
-from sot_tui.work.merges.plan import MergeOptions
+from sot_tui.git import ignored_files
+from sot_tui.git.merges import planning, wording
+from sot_tui.git.merges.context import MergeFailureReason
+from sot_tui.git.merges.plan import MergeOptions
 from tests.merges.prepared import build_task
 
 pytestmark = pytest.mark.guard

@@ -2,9 +2,9 @@
 
 import pytest
 
-from sot_tui.base.git.task_records import Outcome, read_task_records
-from sot_tui.work.branches import stacked
-from sot_tui.work.outcomes import recording
+from sot_tui.git.branches import stacked
+from sot_tui.git.outcomes import recording
+from sot_tui.git.outcomes.task_records import Outcome, read_task_records
 from tests.merges.decisions.people import Colleague, list_files, start_task
 
 

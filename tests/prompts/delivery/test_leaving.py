@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from sot_tui.base.git.check import CheckState, WorkCheck
+from sot_tui.client.daemon_lock import DaemonLockHolder
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.daemon import hand_over
 from sot_tui.fleet.merges import MergeQueueEntry
@@ -15,7 +15,7 @@ from sot_tui.fleet.status.reviews import RUNNING, AgentReview
 from sot_tui.fleet.values.fleet import Fleet
 from sot_tui.fleet.values.prompts import PromptQueue, QueuedPrompt
 from sot_tui.fleet.values.terminals import RowSnapshot
-from sot_tui.wire.daemon_lock import DaemonLockHolder
+from sot_tui.git.checks.check import CheckState, WorkCheck
 from tests.prompts.prompt_scene import ENDED, SESSION
 from tests.support.fake_system import EPOCH
 from tests.support.programs import QUOTED_COMMAND

@@ -7,11 +7,11 @@ import pytest
 
 from sot_tui.agents.report import BLOCKED, FILE, IDLE, StatusReport
 from sot_tui.agents.sessions.session import BY_SIGNAL_FILE, RESTART, SET_UP, Session
+from sot_tui.cli.commands.setup import setup
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.client import SendPrompt
 from sot_tui.fleet.agent_keys import make_conversation_key
 from sot_tui.setup import missing_steps
-from sot_tui.verbs.setup import setup
 from tests.support.screens.fleets import NOW, agents, entry
 from tests.support.screens.scenes import open_scene, press
 

@@ -15,13 +15,13 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from sot_tui.base.clock import SystemClock, format_timestamp
+from sot_tui.client import client as wire
+from sot_tui.client.client import NOT_LISTENING
 from sot_tui.comm import inbox_lock, mounts
 from sot_tui.comm.inbox_lock import HeldInboxLock, LockMode
 from sot_tui.engine.control_socket.ops import admission
 from sot_tui.engine.mail.filer import DeliveryRequest, InboxDeliverer, InboxDeliveryFailure, InboxDeliverySuccess
 from sot_tui.engine.terminals.row import TerminalPhase, TerminalRequestRefused
-from sot_tui.wire import client as wire
-from sot_tui.wire.client import NOT_LISTENING
 from tests.support.control_client import ControlClient, hello, request, request_like_script
 from tests.support.fake_system import STALE_MOUNT, JumpingClock, MountedDisk
 from tests.support.in_process_daemon import InProcessDaemon, daemon
@@ -330,7 +330,7 @@ async def test_file_asks_no_other_daemon_if_it_is_too_late_to_forward(
     comm_home: Path, monkeypatch: pytest.MonkeyPatch, *, guest: bool
 ) -> None:
     """What is offered or forwarded now would be filed behind its sender's five seconds."""
-    monkeypatch.setattr("sot_tui.wire.topology.default_runtime_dir", lambda: str(comm_home.parent))
+    monkeypatch.setattr("sot_tui.client.topology.default_runtime_dir", lambda: str(comm_home.parent))
     home = home_at(comm_home)
     if guest:
         boxes(TWO_BOXES)
@@ -416,7 +416,7 @@ async def test_guest_that_may_not_append_forwards_once_and_passes_on_the_hubs_ve
     comm_home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """RT1-23: a guest that may not append asks the hub once, with `forwarded` set, and relays the reply."""
-    monkeypatch.setattr("sot_tui.wire.topology.default_runtime_dir", lambda: str(comm_home.parent))
+    monkeypatch.setattr("sot_tui.client.topology.default_runtime_dir", lambda: str(comm_home.parent))
     monkeypatch.setenv("SOT_INBOX_LOCK_WAIT_SECS", "0")
     boxes(TWO_BOXES)
     home = home_at(comm_home, disk=MountedDisk(STALE_MOUNT), procs=MachineWithId("m9"), h=live())
@@ -481,7 +481,7 @@ async def test_guest_waits_for_a_slow_hub_for_the_lock_wait_plus_a_second(
     comm_home: Path, monkeypatch: pytest.MonkeyPatch, at: float, *, heard: bool
 ) -> None:
     """RES-08: a guest waits for the hub one second longer than the lock wait."""
-    monkeypatch.setattr("sot_tui.wire.topology.default_runtime_dir", lambda: str(comm_home.parent))
+    monkeypatch.setattr("sot_tui.client.topology.default_runtime_dir", lambda: str(comm_home.parent))
     boxes(TWO_BOXES)
     home = home_at(comm_home, disk=MountedDisk(STALE_MOUNT), procs=MachineWithId("m9"), h=live())
     (comm_home / "inbox-lock-manager").write_text("nfs4 server:/export\nm2\n")

@@ -8,13 +8,13 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.caller import entry_updates, start as session_start
 from sot_tui.hooks import hook_events
+from sot_tui.identity import entry_updates, start as session_start
 from tests.support.fake_session import FakeSession
 from tests.support.joined_session import KEY, MAIL, JoinedSession
 
 if TYPE_CHECKING:
-    from sot_tui.caller.start import SessionStartResult
+    from sot_tui.identity.start import SessionStartResult
 
 
 @pytest.fixture

@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from sot_tui.base.errors import ExitCode
-from sot_tui.caller import identity, joining
 from sot_tui.comm import names
+from sot_tui.identity import joining, session_identity
 from tests.support.fake_session import FakeSession
 
 
@@ -202,7 +202,7 @@ def test_row_that_joins_without_a_daemon_is_warned_of_what_it_does_not_learn(ses
 def test_sender_whose_entry_is_gone_is_told_how_to_reclaim_it(session: FakeSession) -> None:
     """WRI-22: a sender whose entry has vanished is pointed to `comm-join.sh --name <handle>`."""
     session.write_self_file("h\nrepo=alpha\nroot={root}\n").write_registry({})
-    fault = identity.explain_why_cannot_send(session.who_am_i())
+    fault = session_identity.explain_why_cannot_send(session.who_am_i())
     assert fault is not None
     assert fault.endswith("reclaim it with comm-join.sh --name h")
 
@@ -210,7 +210,7 @@ def test_sender_whose_entry_is_gone_is_told_how_to_reclaim_it(session: FakeSessi
 def test_sender_may_not_send_once_its_handle_belongs_to_another_project(session: FakeSession) -> None:
     """A reply would go to another session's inbox."""
     session.write_self_file("h\nrepo=alpha\nroot={root}\n").write_registry({"h": session.entry(root="/elsewhere")})
-    fault = identity.explain_why_cannot_send(session.who_am_i())
+    fault = session_identity.explain_why_cannot_send(session.who_am_i())
     assert fault is not None
     assert fault.startswith("@h is held by /elsewhere, not by this project")
 

@@ -11,7 +11,7 @@ import pytest
 
 from sot_tui.base.clock import SystemClock, format_timestamp
 from sot_tui.base.disk import Disk
-from sot_tui.caller import routes
+from sot_tui.client import routes
 from sot_tui.comm import cursor, frames, inbox, inbox_lock, mounts
 from sot_tui.comm.inbox import AppendFailed, InboxBusy, MessagesAppended, UnreadCount, UnreadMessageBatch
 from tests.support.fake_system import JumpingClock

@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from sot_tui.caller import identity, joining, start as session_start
 from sot_tui.comm import names
+from sot_tui.identity import joining, session_identity, start as session_start
 from tests.protocol.contract.test_row_sentences import FREE, HELD, NO_RULING
 from tests.support.fake_session import FakeSession
 from tests.support.scripted_daemon import TWO_ACCOUNTS, ScriptedDaemon
@@ -334,7 +334,7 @@ def test_context_honours_a_rebind_only_with_a_row_id(session: FakeSession, insid
         session.in_row("ws-1")
     session.write_self_file(SELF_FILE).write_registry({"h": bound(session, "ws-2")})
     assert session.who_am_i().name == ""
-    here = identity.resolve_identity(session.home, session.environ, str(session.cwd), rebind=True)
+    here = session_identity.resolve_identity(session.home, session.environ, str(session.cwd), rebind=True)
     assert (here.name, here.held_by_row, len(here.notes)) == (("h", "", 0) if inside else ("", "ws-2", 1))
 
 

@@ -6,8 +6,8 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from sot_tui.caller import joining, start as session_start
 from sot_tui.comm import names
+from sot_tui.identity import joining, start as session_start
 from tests.support.fake_session import FakeSession
 from tests.support.scripted_daemon import MISMATCH, TWO_ACCOUNTS, ScriptedDaemon
 

@@ -12,11 +12,11 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from sot_tui import cli
 from sot_tui.base.errors import UsageError
-from sot_tui.caller import rows as terminal_requests, spawning
-from sot_tui.caller.spawning import SpawnRequest, TerminalCommandFailure, TerminalCommandSuccess
-from sot_tui.caller.terminal_control import despawning, probing
+from sot_tui.cli import dispatch
+from sot_tui.identity import rows as terminal_requests
+from sot_tui.spawn import despawning, probing, spawning
+from sot_tui.spawn.spawning import SpawnRequest, TerminalCommandFailure, TerminalCommandSuccess
 from tests.support.fake_session import NOW, FakeSession
 from tests.support.fake_system import JumpingClock
 from tests.support.scripted_daemon import ScriptedDaemon
@@ -482,7 +482,7 @@ def here(private_folder: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     project.mkdir()
     monkeypatch.chdir(project)
     monkeypatch.setenv("SOT_SELF_HOST", "box-a")
-    assert cli.main(["join", "--name", "me"]) == 0
+    assert dispatch.main(["join", "--name", "me"]) == 0
     return project
 
 
@@ -493,11 +493,11 @@ def test_commands_print_one_line_each_when_a_daemon_answers(
     with Daemon(here.parent / "d.sock") as daemon:
         monkeypatch.setenv("SOT_SPAWN_ENDPOINT", daemon.endpoint)
         daemon.phases = ["ready"]
-        assert cli.main(["spawn", ".", "--name", "@new", "--agent", "none"]) == 0
-        assert cli.main(["despawn", "@new"]) == 0
+        assert dispatch.main(["spawn", ".", "--name", "@new", "--agent", "none"]) == 0
+        assert dispatch.main(["despawn", "@new"]) == 0
         daemon.rows.clear()
         daemon.phases = ["ready"]
-        assert cli.main(["probe", "net", "echo", "hi"]) == 0
+        assert dispatch.main(["probe", "net", "echo", "hi"]) == 0
     out, err = capfd.readouterr()
     assert err == "  to see it: Enter on its line in the dashboard, sot-tui\n"
     assert [line.partition(" (")[0] for line in out.splitlines()] == [
@@ -529,7 +529,7 @@ def test_commands_give_one_sentence_and_an_exit_code_for_invalid_arguments(
     words: list[str], code: int, capfd: pytest.CaptureFixture[str]
 ) -> None:
     capfd.readouterr()
-    assert cli.main(words) == code
+    assert dispatch.main(words) == code
     out, err = capfd.readouterr()
     assert (bool(out), bool(err)) == (code == 0, code != 0)
 
@@ -550,7 +550,7 @@ def test_notice_to_all_is_published_with_an_empty_to_field(
 ) -> None:
     """RES-10: a notice goes to all clients as an `agent.send` addressed to nobody; it is not mail."""
     capfd.readouterr()
-    assert cli.main(["relay", "send", "--all", "the", "build"]) == 0
+    assert dispatch.main(["relay", "send", "--all", "the", "build"]) == 0
     assert capfd.readouterr() == ("sent -> fe@desk, sotd-lab\n", "")
     assert hub.requests == [("agent.send", {"from": "me", "to": "", "text": "the build"})]
 
@@ -567,7 +567,7 @@ def test_refused_notice_gives_the_daemons_reason(
 ) -> None:
     capfd.readouterr()
     hub.answers["agent.send"] = answer
-    assert cli.main(["relay", "send", "--all", "x"]) == 1
+    assert dispatch.main(["relay", "send", "--all", "x"]) == 1
     assert capfd.readouterr() == ("", f"ERROR: {why}\n")
 
 
@@ -578,6 +578,6 @@ def test_relay_prints_the_usage_for_invalid_arguments_even_with_a_daemon(
     hub: ScriptedDaemon, capfd: pytest.CaptureFixture[str], words: list[str], why: str
 ) -> None:
     capfd.readouterr()
-    assert cli.main(["relay", *words]) == 1
+    assert dispatch.main(["relay", *words]) == 1
     assert capfd.readouterr() == ("", f'usage: comm-relay.sh send @to "msg" | --all "msg"{why}\n')
     assert not hub.requests

@@ -9,13 +9,13 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from sot_tui import cli
 from sot_tui.base.clock import SystemClock, format_timestamp
-from sot_tui.caller import identity
+from sot_tui.cli import dispatch
 from sot_tui.comm import facts, mounts
 from sot_tui.comm.home import CommHome
 from sot_tui.hooks import hook_events
 from sot_tui.hooks.hook_input import HookInput
+from sot_tui.identity import session_identity
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -61,7 +61,7 @@ class Verbs:
 
     def __call__(self, *words: str) -> tuple[int, str, str]:
         self.captured.readouterr()
-        code = cli.main(list(words))
+        code = dispatch.main(list(words))
         return (code, *self.captured.readouterr())
 
 
@@ -382,7 +382,7 @@ def test_status_of_a_joined_session_silently_writes_the_facts_and_both_stamps(ru
 
 def test_status_checks_again_under_the_lock_whether_a_row_has_bound_the_handle(run: Verbs) -> None:
     """HLD-01: ownership is checked again under the lock, so a row's new binding is respected."""
-    from sot_tui.verbs import status
+    from sot_tui.cli.commands import status
 
     run.book({"h": run.entry(workspace_id="ws-1")})
     before = run.agents()
@@ -406,7 +406,9 @@ def test_heartbeat_after_an_answer_finds_the_question_by_its_call_id(
     mark = run.comm / "state" / "askq-toolu_01_x_y.marker"
     assert (mark.read_bytes(), mark.stat().st_mode & 0o777) == (b"", 0o600)
     home = CommHome(str(run.comm))
-    here = identity.resolve_identity(home, {"SOT_COMM_TEST_HOST": "box", "SOT_SELF_HOST": "box"}, str(run.project))
+    here = session_identity.resolve_identity(
+        home, {"SOT_COMM_TEST_HOST": "box", "SOT_SELF_HOST": "box"}, str(run.project)
+    )
     assert (
         hook_events.record_question_answered(
             home, here, HookInput({"tool_name": "AskUserQuestion", "tool_use_id": "toolu_01/x y"})
@@ -472,7 +474,7 @@ def test_help_lists_every_verb_and_nothing_else(run: Verbs) -> None:
     """The door's help names each verb that it opens, and nothing else."""
     code, out, _ = run("--help")
     assert code == 0
-    folder = Path(cli.__file__).with_name("verbs")
+    folder = Path(dispatch.__file__).with_name("verbs")
     files = (path.relative_to(folder).with_suffix("").parts for path in folder.rglob("[a-z]*.py"))
     supporting = {"remote_spawn", "on_machine", "survey", "remote_agents", "listings", "pull_request", "asking"}
     supporting |= {"copy_links"}
@@ -480,9 +482,9 @@ def test_help_lists_every_verb_and_nothing_else(run: Verbs) -> None:
     supporting |= {"combined_request", "merge_plan_text", "merge_undo", "merge_usage", "decisions", "proposing"}
     supporting |= {"arrived_work", "confirming"}
     verbs = (parts for parts in files if parts[0] != "shared" and parts[-1] not in supporting)
-    modules = {".".join(("sot_tui.verbs", *parts)) for parts in verbs}
-    assert modules == set(map(cli.subcommand_module_name, set(cli.VERBS) - set(cli.EXTERNAL_MODULES)))
-    for verb in cli.VERBS:
+    modules = {".".join(("sot_tui.cli.commands", *parts)) for parts in verbs}
+    assert modules == set(map(dispatch.subcommand_module_name, set(dispatch.VERBS) - set(dispatch.EXTERNAL_MODULES)))
+    for verb in dispatch.VERBS:
         assert f"\n  {verb}" in out
 
 
@@ -495,7 +497,7 @@ def test_uncaught_error_in_a_verb_is_printed_as_one_sentence(run: Verbs, monkeyp
 
         return main
 
-    from sot_tui.verbs import list as verb
+    from sot_tui.cli.commands import list as verb
 
     monkeypatch.setattr(verb, "main", fail(PermissionError(13, "Permission denied", "/x")))
     assert run("list") == (1, "", "sot-tui: Permission denied (/x)\n")

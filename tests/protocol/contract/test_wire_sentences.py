@@ -9,11 +9,11 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from sot_tui import cli
 from sot_tui.base.clock import SystemClock, format_timestamp
-from sot_tui.caller import routes
-from sot_tui.caller.routes import NO_DAEMON, NO_LOCK_HERE, SendFailure, SendSuccess
-from sot_tui.wire.client import NOT_LISTENING
+from sot_tui.cli import dispatch
+from sot_tui.client import routes
+from sot_tui.client.client import NOT_LISTENING
+from sot_tui.client.routes import NO_DAEMON, NO_LOCK_HERE, SendFailure, SendSuccess
 from tests.support.mailbox import MACHINE_WITHOUT_ID, mail_home
 from tests.support.scripted_daemon import EVENT, MISMATCH, TWO_ACCOUNTS, ScriptedDaemon, line
 
@@ -289,7 +289,7 @@ def session(comm_home: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     project = comm_home.parent / "alpha"
     project.mkdir()
     monkeypatch.chdir(project)
-    assert cli.main(["join", "--name", "me"]) == 0
+    assert dispatch.main(["join", "--name", "me"]) == 0
     return project
 
 
@@ -300,11 +300,11 @@ def test_both_verbs_reach_the_hub_and_print_the_same_result(
 ) -> None:
     """VRB-09: both verbs reach any receiver. The result is indented only after a direct append."""
     capfd.readouterr()
-    assert cli.main([*verb, "@far", "numbers", "please"]) == 0
+    assert dispatch.main([*verb, "@far", "numbers", "please"]) == 0
     assert capfd.readouterr() == ("filed -> @far\n", "")
     assert hub.requests[-1][1]["text"] == "numbers please"
     hub.answers["comm.file"] = {"error": "no box knows that handle: far", "code": "not_here"}
-    assert cli.main([*verb, "@far", "x"]) == 1
+    assert dispatch.main([*verb, "@far", "x"]) == 1
     assert capfd.readouterr() == ("", "FAILED -> @far: no box knows that handle: far\n")
 
 
@@ -319,7 +319,7 @@ def test_hello_of_a_sending_session_names_the_handle_and_the_machine(
 ) -> None:
     monkeypatch.setenv("SOT_SELF_HOST", "Atlas")
     monkeypatch.setenv("SOT_COMM_SELF_FILE", f"{os.environ['HOME']}/self.txt")
-    assert cli.main(["join", "--name", "me2"]) == 0
-    assert cli.main(["send", "@far", "x"]) == 0
+    assert dispatch.main(["join", "--name", "me2"]) == 0
+    assert dispatch.main(["send", "@far", "x"]) == 0
     said = hello_of(hub)
     assert (said["name"], said["host"], said["role"]) == ("me2", "Atlas", "cli")

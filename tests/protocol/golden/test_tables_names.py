@@ -7,9 +7,9 @@ from typing import Any
 import pytest
 
 from sot_tui.base.clock import Timestamp
-from sot_tui.caller import ancestry
-from sot_tui.caller.ancestry import AncestorChain, AncestorProcess
 from sot_tui.comm import facts, names
+from sot_tui.identity import ancestry
+from sot_tui.identity.ancestry import AncestorChain, AncestorProcess
 from tests.protocol.golden.tables import rows
 
 

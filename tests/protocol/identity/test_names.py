@@ -11,9 +11,9 @@ from contextlib import ExitStack, contextmanager
 
 import pytest
 
-from sot_tui.caller import start
 from sot_tui.comm import registry_lock
 from sot_tui.comm.home import get_current_comm_home
+from sot_tui.identity import start
 from tests.answers.scripted_claude import ScriptedClaude
 from tests.support.e2e.cli_sandbox import COMMAND, CliSandbox
 from tests.support.fake_session import NOW, FakeSession

@@ -10,12 +10,12 @@ from pathlib import Path
 import pytest
 from hypothesis import example, given, settings, strategies as st
 
-from sot_tui.caller import joining
 from sot_tui.engine.client import CreateRow
 from sot_tui.engine.terminals import new_row, start_checks, store
 from sot_tui.engine.terminals.environment import agent_environment
 from sot_tui.engine.terminals.environment.agent_shell import AgentShell
 from sot_tui.engine.terminals.row import TerminalRequestRefused
+from sot_tui.identity import joining
 from tests.support.e2e.cli_sandbox import CliSandbox
 from tests.support.fake_session import FakeSession
 

@@ -12,13 +12,13 @@ from pathlib import Path
 import pytest
 
 from sot_tui.base import paths, text
-from sot_tui.caller import ancestry
+from sot_tui.client import endpoints
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.control_socket.server import CONNECTIONS_LIMIT
 from sot_tui.engine.mail import operator
 from sot_tui.engine.terminals.capsule.capsule_server import VIEWERS_LIMIT
 from sot_tui.fleet import unopened_mail
-from sot_tui.wire import endpoints
+from sot_tui.identity import ancestry
 from tests.answers.scripted_claude import ScriptedProcess, wait_for_file_text
 from tests.answers.test_answers import DIALOG
 from tests.support.control_client import hello, request

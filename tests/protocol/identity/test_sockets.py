@@ -14,9 +14,9 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.base import paths
+from sot_tui.client import daemon_lock, endpoints
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.notify import settings
-from sot_tui.wire import daemon_lock, endpoints
 from tests.notify import ntfy
 
 if TYPE_CHECKING:

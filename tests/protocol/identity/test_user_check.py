@@ -7,8 +7,8 @@ import pytest
 
 from sot_tui.base import processes
 from sot_tui.base.process_backends.interface import ProcessStatus
-from sot_tui.caller import ancestry, user_check
 from sot_tui.comm.home import get_current_comm_home
+from sot_tui.identity import ancestry, user_check
 
 pytestmark = pytest.mark.guard
 

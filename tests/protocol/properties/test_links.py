@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING
 import pytest
 from hypothesis import given, strategies as st
 
-from sot_tui.wire import links
-from sot_tui.wire.links import LinkDeliveryRefused, LinkDeliveryTimedOut, LinkStatus, MessageDeliveredOverLink
+from sot_tui.client import links
+from sot_tui.client.links import LinkDeliveryRefused, LinkDeliveryTimedOut, LinkStatus, MessageDeliveredOverLink
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

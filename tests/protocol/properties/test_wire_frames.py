@@ -8,8 +8,8 @@ from itertools import pairwise
 import pytest
 from hypothesis import given, strategies as st
 
-from sot_tui.wire import client as wire
-from sot_tui.wire.client import DaemonFrame
+from sot_tui.client import client as wire
+from sot_tui.client.client import DaemonFrame
 from tests.system.fuzz.targets import read_frames
 
 pytestmark = pytest.mark.bytes

@@ -8,22 +8,12 @@ from unittest.mock import Mock
 import pytest
 
 from sot_tui.base.errors import UnreadableError
-from sot_tui.caller import (
-    ancestry,
-    entry_updates,
-    identity,
-    join_isolation,
-    operators,
-    paged_poll,
-    replying,
-    routes,
-    turns,
-)
+from sot_tui.cli.commands import send
+from sot_tui.cli.shared import console, paged_poll
+from sot_tui.client import client, endpoints, replying, routes
 from sot_tui.comm import questions, registry, registry_lock
 from sot_tui.fleet import unopened_mail
-from sot_tui.verbs import send
-from sot_tui.verbs.shared import console
-from sot_tui.wire import client, endpoints
+from sot_tui.identity import ancestry, entry_updates, join_isolation, operators, session_identity, turns
 from tests.support.in_process_commands import run
 
 __all__ = ["run"]
@@ -45,9 +35,11 @@ def sent(monkeypatch):
 
 
 def test_refused_caller_reads_sends_and_changes_nothing(run, sent, monkeypatch):
-    resolve = identity.resolve_identity
+    resolve = session_identity.resolve_identity
     before = run.agents()
-    monkeypatch.setattr(identity, "resolve_identity", lambda *a, **k: resolve(*a, **k)._replace(refusal="a sub-agent"))
+    monkeypatch.setattr(
+        session_identity, "resolve_identity", lambda *a, **k: resolve(*a, **k)._replace(refusal="a sub-agent")
+    )
     monkeypatch.setattr(questions, "read_questions", lambda *_: {"n1": Mock()})
     monkeypatch.setattr(replying, "send_reply_to_mail_question", lambda *_: sent.append("reply"))
     run.mail(MESSAGE)

@@ -9,12 +9,13 @@ from unittest import mock
 
 import pytest
 
-from sot_tui import cli, sotd
+from sot_tui import sotd
 from sot_tui.agents import catalog
 from sot_tui.base import config, options, paths, processes
+from sot_tui.cli import dispatch
+from sot_tui.client import bridge, daemon_lock, topology
 from sot_tui.engine.daemon import moving, restart
 from sot_tui.setup import libraries
-from sot_tui.wire import bridge, daemon_lock, topology
 
 pytestmark = pytest.mark.guard
 
@@ -78,10 +79,10 @@ def test_daemon_is_not_replaced_if_it_is_current_or_a_hook_or_agent_calls(
 ):
     write(paths.daemon_lock_path(os.environ), "5\n/comm\ndaemon\n0.0.0\n")
     monkeypatch.setenv("SOT_WORKSPACE_ID", row)
-    monkeypatch.setattr(f"{cli.subcommand_module_name(verb)}.main", lambda _: 0)
+    monkeypatch.setattr(f"{dispatch.subcommand_module_name(verb)}.main", lambda _: 0)
     monkeypatch.setattr(daemon_lock, "is_daemon_lock_held_by_process", lambda *_: is_outdated)
     monkeypatch.setattr(restart, "upgrade_daemon", upgrade := mock.Mock(return_value=None))
-    assert cli.main([verb]) == 0
+    assert dispatch.main([verb]) == 0
     assert upgrade.called == is_replaced
 
 
@@ -90,9 +91,9 @@ def test_command_run_by_a_shared_server_does_not_act_as_the_servers_terminal(mon
     server = ["codex", "app-server", catalog.BUILT_IN["codex"].server_arguments.shared]
     monkeypatch.setattr(processes, "iter_ancestors", lambda _: iter([5]))
     monkeypatch.setattr(processes, "read_arguments_or_process_name", lambda _: server)
-    monkeypatch.setattr(f"{cli.subcommand_module_name('poll')}.main", lambda _: seen.update(os.environ) or 0)
+    monkeypatch.setattr(f"{dispatch.subcommand_module_name('poll')}.main", lambda _: seen.update(os.environ) or 0)
     with mock.patch.dict(os.environ, CODEX_THREAD_ID="thread", SOT_WORKSPACE_ID="api"):
-        assert cli.main(["poll"]) == 0
+        assert dispatch.main(["poll"]) == 0
     assert "SOT_WORKSPACE_ID" not in set(seen)
 
 
@@ -100,7 +101,7 @@ def test_no_later_file_can_take_the_number_of_a_closed_stdin():
     saved = os.dup(0)
     try:
         os.close(0)
-        assert cli.main(["--version"]) == 0
+        assert dispatch.main(["--version"]) == 0
         assert os.path.samestat(os.fstat(0), os.stat(os.devnull))
     finally:
         os.dup2(saved, 0)
@@ -112,7 +113,7 @@ def test_dashboard_does_not_open_if_a_pinned_library_has_another_version(monkeyp
     monkeypatch.setattr(libraries, "describe_library_conflict", lambda **_: "it needs textual==1")
     monkeypatch.setattr("sot_tui.screens.launch.main", must_not_run)
     with mock.patch.object(signal, "signal"), mock.patch.object(gc, "disable"):
-        assert cli.main([]) == 1
+        assert dispatch.main([]) == 1
     assert "it needs textual==1" in capfd.readouterr().err
 
 
@@ -147,8 +148,8 @@ def test_plan_reports_a_missing_hosts_file(capfd):
 
 
 def test_command_is_refused_on_windows(monkeypatch, capfd):
-    monkeypatch.setattr(cli, "os", SimpleNamespace(**{**vars(os), "name": "nt"}))
-    assert cli.main(["--version"]) == 1
+    monkeypatch.setattr(dispatch, "os", SimpleNamespace(**{**vars(os), "name": "nt"}))
+    assert dispatch.main(["--version"]) == 1
     assert "Windows is not supported" in capfd.readouterr().err
 
 
@@ -157,5 +158,5 @@ def test_traceback_is_saved_if_the_dashboard_crashes_at_startup(monkeypatch, pri
     monkeypatch.setattr(libraries, "describe_library_conflict", lambda **_: "")
     monkeypatch.setattr("sot_tui.screens.launch.main", mock.Mock(side_effect=KeyError("bug")))
     with mock.patch.object(signal, "signal"), mock.patch.object(gc, "disable"):
-        assert cli.main([]) == 1
+        assert dispatch.main([]) == 1
     assert any("KeyError" in path.read_text() for path in private_folder.rglob("*") if path.is_file())

@@ -7,14 +7,14 @@ import pytest
 
 from sot_tui.base import paths
 from sot_tui.base.clock import format_timestamp
+from sot_tui.cli.commands import hooks
+from sot_tui.cli.commands.setup import setup
 from sot_tui.comm import frames, inbox
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.notify.services import NotificationServices
 from sot_tui.notify import running_senders, settings
 from sot_tui.screens.dialogs import set_up
 from sot_tui.setup import other_terminals
-from sot_tui.verbs import hooks
-from sot_tui.verbs.setup import setup
 from tests.notify import ntfy
 from tests.support.e2e.cli_sandbox import COMMAND
 from tests.support.screens.real_engine import joined_dashboard

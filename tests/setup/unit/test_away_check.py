@@ -5,7 +5,7 @@ import os
 from pathlib import Path
 
 from sot_tui.base import paths
-from sot_tui.verbs import doctor
+from sot_tui.cli.commands import doctor
 
 
 def test_doctor_warns_in_away_mode_if_no_daemon_runs(capfd):

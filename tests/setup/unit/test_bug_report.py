@@ -4,7 +4,7 @@ import os
 from pathlib import Path
 
 from sot_tui.base import crash_log
-from sot_tui.verbs import doctor
+from sot_tui.cli.commands import doctor
 from tests.support.isolation import SYSTEM_PATH
 
 

@@ -6,7 +6,7 @@ import os
 import pytest
 
 from sot_tui.base import crash_log
-from sot_tui.verbs import doctor
+from sot_tui.cli.commands import doctor
 
 
 def crash_findings(capfd):

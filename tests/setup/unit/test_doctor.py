@@ -10,7 +10,9 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.base.process_proof import ProcessRecord
-from sot_tui.caller.tmux_clipboard import EnclosingTmux
+from sot_tui.client.client import NoResponse
+from sot_tui.client.links import ExpectedHubLinks, LinkStatus
+from sot_tui.client.topology import MachineConfig, MachineTopology, NoRouteToMachine
 from sot_tui.comm.home import CommHome, ensure_comm_home, find_non_private_paths
 from sot_tui.comm.lock_files import LockFileState
 from sot_tui.comm.lock_inspection import RegistryLockSnapshot
@@ -33,9 +35,7 @@ from sot_tui.setup.doctor.hook_checks import HookInstallStatus
 from sot_tui.setup.doctor.machine_checks import TimestampFromOtherProcess
 from sot_tui.setup.doctor.terminal_checks import TerminalCapabilities
 from sot_tui.setup.scripts import SCRIPTS, ScriptsInspectionResult, ScriptsInstallState
-from sot_tui.wire.client import NoResponse
-from sot_tui.wire.links import ExpectedHubLinks, LinkStatus
-from sot_tui.wire.topology import MachineConfig, MachineTopology, NoRouteToMachine
+from sot_tui.setup.tmux_clipboard import EnclosingTmux
 from tests.support.fake_system import FakeMachine
 
 if TYPE_CHECKING:

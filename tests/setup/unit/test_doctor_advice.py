@@ -6,13 +6,13 @@ from types import SimpleNamespace
 
 import pytest
 
+from sot_tui.client import client as wire
+from sot_tui.client.topology import NoRouteToMachine
 from sot_tui.comm.home import CommHome
 from sot_tui.comm.lock_inspection import LockFileState
 from sot_tui.setup import services
 from sot_tui.setup.doctor import daemon_checks, finding, home_checks, machine_checks
 from sot_tui.setup.doctor.finding import PathReadError, PathStatResult
-from sot_tui.wire import client as wire
-from sot_tui.wire.topology import NoRouteToMachine
 
 pytestmark = pytest.mark.guard
 

@@ -9,6 +9,8 @@ import pytest
 from sot_tui.agents import claude, codex
 from sot_tui.base import processes
 from sot_tui.base.errors import RefusedError, SotError
+from sot_tui.client import client as wire
+from sot_tui.client.machines import daemon_connection, stored
 from sot_tui.comm import registry
 from sot_tui.comm.home import CommHome
 from sot_tui.hooks import install_targets, plugin
@@ -24,8 +26,6 @@ from sot_tui.setup.doctor import (
     project_checks,
     remote_checks,
 )
-from sot_tui.wire import client as wire
-from sot_tui.wire.machines import daemon_connection, stored
 from tests.setup.unit.stand_ins import problems, subject, write
 
 __all__ = ["subject"]

@@ -10,9 +10,9 @@ import pytest
 
 from sot_tui.base import program
 from sot_tui.base.errors import RefusedError
+from sot_tui.cli.commands import hooks
 from sot_tui.comm import mounts
 from sot_tui.setup import probes
-from sot_tui.verbs import hooks
 from tests.support.in_process_commands import run
 
 __all__ = ["run"]

@@ -18,13 +18,13 @@ from rich.cells import cell_len
 
 from sot_tui.base import processes
 from sot_tui.base.process_proof import SystemProcessInfo
-from sot_tui.caller.operators import is_operator_handle
+from sot_tui.client import daemon_lock
 from sot_tui.comm import registry
 from sot_tui.comm.home import CommHome
+from sot_tui.identity.operators import is_operator_handle
 from sot_tui.screens.dialogs.yes_no import REACTION_SECS
 from sot_tui.screens.terminals.question import READ_SECS
 from sot_tui.screens.widgets.lines import CLICK_GRACE_SECS
-from sot_tui.wire import daemon_lock
 from tests.support.forking import dashboard as forked_dashboard
 from tests.support.programs import QUOTED_PYTHON, require_program
 

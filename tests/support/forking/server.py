@@ -78,7 +78,10 @@ def _import_commands_and_daemon():
     for module in ("sot_tui.engine.daemon.foreground", *MAIN_MODULES):
         preload.import_reachable_modules(module)
     package = Path(importlib.import_module("sot_tui.sotd").__file__).parent
-    for file in (package / "cli.py", *(f for name in _COMMAND_PACKAGES for f in (package / name).rglob("[a-z]*.py"))):
+    for file in (
+        package / "cli/dispatch.py",
+        *(f for name in _COMMAND_PACKAGES for f in (package / name).rglob("[a-z]*.py")),
+    ):
         importlib.import_module(".".join(file.relative_to(package.parent).with_suffix("").parts))
     importlib.import_module("tests.support.forking.process")
 

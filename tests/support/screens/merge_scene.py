@@ -2,7 +2,6 @@
 
 from itertools import product
 
-from sot_tui.base.git.landing import LandingForecast
 from sot_tui.engine.client import (
     MergeDigest,
     MergeOutputTail,
@@ -17,6 +16,7 @@ from sot_tui.engine.client import (
     UserConfirmedMergePlan,
 )
 from sot_tui.fleet.merges import MergeQueueEntry, MergeState
+from sot_tui.git.merges.pending.expectation import LandingForecast
 from tests.support.screens.scenes import Scene
 
 COMMIT_SUBJECTS = {

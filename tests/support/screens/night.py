@@ -4,9 +4,6 @@ from contextlib import asynccontextmanager
 
 from sot_tui.agents.sessions.session import Session
 from sot_tui.agents.transcripts.reading.entries import ANSWER, PROMPT, TranscriptEntry
-from sot_tui.base.git.check import CheckState, WorkCheck
-from sot_tui.base.git.decisions import Decision
-from sot_tui.base.git.status import ChangedFile, GitStatus, sum_changed_files_and_lines
 from sot_tui.engine.client import (
     AcceptTask,
     CheckOutput,
@@ -21,6 +18,9 @@ from sot_tui.fleet.planned.conditions import AFTER, MERGED, StartCondition
 from sot_tui.fleet.planned.values import PlannedTask
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values.attention import Absence
+from sot_tui.git.checks.check import CheckState, WorkCheck
+from sot_tui.git.decisions.decisions import Decision
+from sot_tui.git.status import ChangedFile, GitStatus, sum_changed_files_and_lines
 from tests.support.screens.fleets import NOW
 from tests.support.screens.scenes import Scene, open_scene, press
 

@@ -17,10 +17,10 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from sot_tui.client import daemon_lock
+from sot_tui.client.client import NOT_LISTENING
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.daemon import foreground
-from sot_tui.wire import daemon_lock
-from sot_tui.wire.client import NOT_LISTENING
 from tests.support.control_client import hello, request
 from tests.support.forking import preloaded
 from tests.support.polling import until
@@ -624,7 +624,7 @@ def test_command_prints_its_usage_on_request_and_does_nothing_else(
 
 _ENDS_WHEN_IT_COLLECTS = """
 import gc, os, signal, sys, threading, time
-from sot_tui.wire.client import NOT_LISTENING
+from sot_tui.client.client import NOT_LISTENING
 from sot_tui import sotd
 
 def watch():

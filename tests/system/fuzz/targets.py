@@ -14,16 +14,16 @@ from typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base import config, jsonline
 from sot_tui.base.disk import Disk
 from sot_tui.base.text import MAX_LINE_CHARS, UNSAFE_CODE_POINTS
-from sot_tui.caller import self_files
+from sot_tui.client import client as wire, topology
 from sot_tui.comm import cursor, frames, names, registry_json
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.control_socket.ops import admission
 from sot_tui.engine.terminals import store
 from sot_tui.engine.terminals.row import Row
 from sot_tui.hooks import hook_input
+from sot_tui.identity import self_files
 from sot_tui.notify import event as events, hook, socket_lines as requests
 from sot_tui.wake.terminal import ScreenSnapshot, TerminalEmulator
-from sot_tui.wire import client as wire, topology
 from tests.notify.sample_events import IDLE, PERMISSION_REQUEST, PI_TURN, STOP, fields, line
 from tests.support.control_client import hello, request
 from tests.support.fake_system import JumpingClock

@@ -43,7 +43,7 @@ with open(output, "w") as file:
 TYPE_A_KEY = (LANE_HELLO + b'{"id":2,"op":"type","data_b64":"MQ=="}\n').decode()
 REMOVAL_BLOCKER = """
 import sys
-from sot_tui.work.remove_worktree import find_hidden_reason_to_keep_worktree
+from sot_tui.git.remove_worktree import find_hidden_reason_to_keep_worktree
 print(find_hidden_reason_to_keep_worktree(sys.argv[1], sys.argv[2:]), end="")
 """
 
@@ -119,7 +119,7 @@ def test_command_that_the_daemon_runs_is_not_taken_for_a_detached_job(mac):
     program = """
 import os, subprocess, sys
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.wire import daemon_lock
+from sot_tui.client import daemon_lock
 parent = os.getpid()
 if os.fork():
     os._exit(0)

@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
+from sot_tui.cli.commands import doctor
 from sot_tui.setup import services
 from sot_tui.setup.self_test import proofs
-from sot_tui.verbs import doctor
 from tests.support.programs import build_shebang
 
 pytestmark = pytest.mark.e2e
@@ -16,7 +16,7 @@ PROOFS = ["daemon starts", "terminal starts", "terminal joins", "gets mail", "de
 
 OPEN_GUARD_AND_UNMATCHED_SESSIONS = """
 from sot_tui.fleet import session_matching
-from sot_tui.caller import user_check
+from sot_tui.identity import user_check
 user_check.explain_why_caller_is_not_user = lambda *_, **__: ""
 match = session_matching.match_sessions_to_agents
 session_matching.match_sessions_to_agents = lambda fleet, sessions, *rest: match(

@@ -15,7 +15,7 @@ import time
 from pathlib import Path
 
 from sot_tui.base.disk import Disk
-from sot_tui.caller import routes
+from sot_tui.client import routes
 from sot_tui.comm import frames, inbox, mounts
 from sot_tui.comm.home import CommHome
 from tests.support.mailbox import MachineWithId

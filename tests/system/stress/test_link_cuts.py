@@ -48,7 +48,7 @@ async def test_each_answer_to_an_offer_agrees_with_the_inbox_despite_repeated_li
 ) -> None:
     boxes(LAB)
     put_in_the_place_of_ssh(comm_home.parent / "bin", monkeypatch)
-    monkeypatch.setattr("sot_tui.wire.links.STABLE_CONNECTION_SECS", 0.0)
+    monkeypatch.setattr("sot_tui.client.links.STABLE_CONNECTION_SECS", 0.0)
     agents: Any = {"far-lab": live(host="lab")}
     hub = home_at(comm_home / "hub")
     lab = home_at(comm_home / "lab", **agents)

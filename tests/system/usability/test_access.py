@@ -9,7 +9,7 @@ import pytest
 pytestmark = pytest.mark.root
 AS_NOBODY = """
 import os
-from sot_tui.verbs import doctor
+from sot_tui.cli.commands import doctor
 import shlex, subprocess, hashlib, pwd, json  # that account may be unable to read this Python
 doctor.main(["--json"])
 os.write(1, b"\\0")

@@ -4,7 +4,7 @@ import re
 
 import pexpect
 
-from sot_tui import cli
+from sot_tui.cli import dispatch
 from tests.support.programs import QUOTED_PYTHON
 
 
@@ -22,4 +22,4 @@ def test_help_fits_one_screen_and_points_to_the_rest():
 
 
 def test_help_all_lists_each_command_once():
-    assert sorted(re.findall(r"(?m)^  ([a-z][a-z-]*)  ", help_in_terminal("--help-all"))) == sorted(cli.VERBS)
+    assert sorted(re.findall(r"(?m)^  ([a-z][a-z-]*)  ", help_in_terminal("--help-all"))) == sorted(dispatch.VERBS)

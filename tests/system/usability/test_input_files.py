@@ -4,16 +4,16 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui import cli
 from sot_tui.base import config
 from sot_tui.base.errors import RefusedError
+from sot_tui.cli import dispatch
+from sot_tui.cli.commands.recordings import screen
+from sot_tui.client import topology
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.engine.terminals.recordings import screen_verb
 from sot_tui.fleet.queries import filters
 from sot_tui.hooks import settings
 from sot_tui.notify import settings as pushes
 from sot_tui.screens.mail import editor
-from sot_tui.wire import topology
 
 FILES = Path(__file__).parents[2] / "data" / "input"
 URL = "https://ntfy.example/topic"
@@ -144,15 +144,15 @@ def test_filter_is_the_same_with_or_without_the_at_sign():
     ],
 )
 def test_recording_made_by_asciinema_is_replayed(capfd, name, at, shown):
-    assert cli.main(["screen", f"{FILES}/{name}.cast"]) == 0
+    assert dispatch.main(["screen", f"{FILES}/{name}.cast"]) == 0
     out = capfd.readouterr().out
     assert f"{at} s" in out
     assert f"│{shown}" in out
 
 
 def test_impossible_size_in_a_recording_is_reported_with_its_line():
-    with pytest.raises(screen_verb.InvalidRecording, match="line 2 has a size of 99999x99999"):
-        screen_verb.read_recording(f"{FILES}/huge-resize.cast")
+    with pytest.raises(screen.InvalidRecording, match="line 2 has a size of 99999x99999"):
+        screen.read_recording(f"{FILES}/huge-resize.cast")
 
 
 @pytest.mark.parametrize(

@@ -10,8 +10,8 @@ import pytest
 from hypothesis import strategies as st
 
 from sot_tui.base import config, options, text_encoding, user_input
+from sot_tui.cli.commands.recordings import screen
 from sot_tui.comm import facts, frames, inbox
-from sot_tui.engine.terminals.recordings import screen_verb
 from sot_tui.wake import asciicast
 from tests.support.examples import given_few_or_many
 from tests.support.mailbox import mail_home
@@ -86,7 +86,7 @@ def test_accepted_recording_can_be_replayed(events):
         cast = asciicast.parse_asciicast("\n".join(map(json.dumps, [{"width": 9, "height": 3}, *events])).encode())
     except ValueError:
         return
-    screen_verb.replay_recording_until(*cast, None)
+    screen.replay_recording_until(*cast, None)
 
 
 def test_recording_cut_at_any_byte_keeps_its_whole_events():

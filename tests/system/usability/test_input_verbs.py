@@ -7,8 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui import cli, sotd
+from sot_tui import sotd
 from sot_tui.base import options
+from sot_tui.cli import dispatch
 from sot_tui.setup.scripts import SCRIPTS
 from tests.support.e2e.cli_sandbox import COMMAND, CliSandbox
 
@@ -54,7 +55,7 @@ def test_help_option_inside_a_status_or_prompt_is_part_of_the_text(box):
 
 @pytest.mark.parametrize("verb", ["ask", "answer", "find"])
 def test_text_may_start_with_a_dash_even_if_options_may_follow_it(verb):
-    usage = import_module(cli.subcommand_module_name(verb)).USAGE
+    usage = import_module(dispatch.subcommand_module_name(verb)).USAGE
     words = ["- first item", "-1", "-x is wrong", "->"]
     assert options.parse_args(words, usage) == ([], words, "")
     assert "put -- before text" in options.parse_args(["--force"], usage).error
@@ -66,11 +67,11 @@ def test_next_option_is_not_taken_for_a_missing_value():
     assert options.parse_args_with_option_table(["--message", "--into=dev"], known).error == "--message needs a value"
 
 
-@pytest.mark.parametrize("verb", cli.VERBS)
+@pytest.mark.parametrize("verb", dispatch.VERBS)
 def test_help_is_still_found_after_each_option_in_a_verbs_usage(verb, capfd):
-    usage = import_module(cli.subcommand_module_name(verb)).USAGE
+    usage = import_module(dispatch.subcommand_module_name(verb)).USAGE
     for option, valued in options.parse_options_from_usage(usage).items():
-        assert cli.main([verb, f"{option}=x" if valued else option, "--help"]) == 0
+        assert dispatch.main([verb, f"{option}=x" if valued else option, "--help"]) == 0
         assert capfd.readouterr().out == usage
 
 
@@ -135,7 +136,7 @@ def test_hooks_turned_off_by_another_word_do_nothing(box):
 def test_sotd_comm_with_a_scripts_name_answers_as_that_script(capfd):
     for script, verb in SCRIPTS.items():
         for word in ("--help", "--nosuch"):
-            expected = cli.main([verb, word]), capfd.readouterr()
+            expected = dispatch.main([verb, word]), capfd.readouterr()
             assert (sotd.main(["comm", script[5:-3], word]), capfd.readouterr()) == expected
     assert {sotd.main(["comm", *words]) for words in ([], ["doctor"], ["lock-clear"], ["../poll"])} == {2}
 

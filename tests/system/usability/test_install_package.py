@@ -19,7 +19,7 @@ def built(folder, target):
 def test_wheel_built_from_the_sdist_names_its_commit_and_has_what_an_index_needs(tmp_path):
     source = clone(tmp_path / "clone")
     name = commit(source)
-    with (source / "sot_tui/cli.py").open("a") as file:
+    with (source / "sot_tui/cli/dispatch.py").open("a") as file:
         file.write("# not committed\n")
     subprocess.run(["tar", "xf", built(source, "sdist")], cwd=tmp_path, check=True)
     site = tmp_path / "site"

@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui import cli
 from sot_tui.agents import catalog
 from sot_tui.base import program
+from sot_tui.cli import dispatch
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.terminals import launch
 from sot_tui.engine.terminals.environment import agent_environment
@@ -38,7 +38,7 @@ def run(capfd, monkeypatch):
         moved = table._replace(managed_settings=tuple(f"{Path.home()}{path}" for path in table.managed_settings))
         monkeypatch.setitem(catalog.WITH_HOOKS, key, moved)
         monkeypatch.setitem(catalog.BUILT_IN, key, moved)
-    return lambda line: (cli.main(line.split()), "".join(capfd.readouterr()))
+    return lambda line: (dispatch.main(line.split()), "".join(capfd.readouterr()))
 
 
 @pytest.fixture

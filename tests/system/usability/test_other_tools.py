@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 from hypothesis import given, strategies as st
 
-from sot_tui.wire import client as wire
-from sot_tui.wire.endpoints import SshEndpoint
-from sot_tui.work import worktrees
+from sot_tui.client import client as wire
+from sot_tui.client.endpoints import SshEndpoint
+from sot_tui.git import worktrees
 from tests.support.e2e.cli_sandbox import CliSandbox
 from tests.support.isolation import SYSTEM_PATH
 from tests.support.programs import require_program

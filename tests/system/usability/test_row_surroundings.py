@@ -16,8 +16,8 @@ from sot_tui.base import processes
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.terminals.environment import environment_origin
 from sot_tui.engine.terminals.row import NewTerminalSpec, TerminalPhase
-from sot_tui.work import project_environment
-from sot_tui.work.shell import running
+from sot_tui.git import project_environment
+from sot_tui.git.shell import running
 from tests.support.e2e.cli_sandbox import CliSandbox
 from tests.support.isolation import SYSTEM_PATH
 from tests.support.polling import eventually

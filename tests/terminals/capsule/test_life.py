@@ -17,11 +17,11 @@ import pytest
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
 from sot_tui.base.process_proof import SystemProcessInfo
-from sot_tui.caller import ancestry
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.terminals import last_screen
 from sot_tui.engine.terminals.capsule import run_folder
 from sot_tui.engine.terminals.capsule.main import EXIT_REFUSED, EXIT_ROW_LOCKED
+from sot_tui.identity import ancestry
 from tests.support.polling import until
 from tests.terminals.capsule.process import CapsuleRow, alive, new_run_id
 

@@ -10,7 +10,7 @@ from sot_tui.agents.conversations import PastConversation, store_conversation_id
 from sot_tui.base import paths
 from sot_tui.engine.client import CreateRow, ListFolders, ResumeRow, StopAgentTerminal
 from sot_tui.engine.terminals.row import NewTerminalSpec
-from sot_tui.work.earlier_changes import find_earlier_changes
+from sot_tui.git.earlier_changes import find_earlier_changes
 from tests.planned.stand_ins import git, make_repository
 from tests.support.polling import eventually
 from tests.terminals.rows.test_row_commands import ended_rows, engine_on

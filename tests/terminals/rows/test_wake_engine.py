@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui import cli
 from sot_tui.base.clock import format_timestamp
+from sot_tui.cli import dispatch
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.client import ReadInbox, SendMessage, YesNoUnknown
 from sot_tui.engine.mail import waking
@@ -81,7 +81,7 @@ async def test_mail_sent_to_a_row_wakes_it_and_the_message_shows_that(
         assert [letter.was_woken for letter in page.messages] == [YesNoUnknown.YES, YesNoUnknown.NO]
 
         def explained() -> str:
-            assert cli.main(["explain", "@api-box"]) == 0
+            assert dispatch.main(["explain", "@api-box"]) == 0
             return capfd.readouterr().out
 
         # In a thread, because the command asks the engine on this loop.

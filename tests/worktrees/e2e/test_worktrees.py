@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from sot_tui.base.clock import format_timestamp
-from sot_tui.work.worktrees import ORIGIN_FILE
+from sot_tui.git.worktrees import ORIGIN_FILE
 from tests.support.approvals import approve_commands
 from tests.support.scripted_daemon import ScriptedDaemon
 from tests.system.e2e.test_json import documented, keys_of

@@ -3,9 +3,9 @@
 import pytest
 
 from sot_tui.base.errors import UnreadableError
-from sot_tui.work import git
-from sot_tui.work.git_commands.failures import describe_failure
-from sot_tui.work.timed_process import GitReader
+from sot_tui.git import git
+from sot_tui.git.git_commands.failures import describe_failure
+from sot_tui.git.timed_process import GitReader
 
 START = """
 git init -qb main shop; git init -q --bare origin; cd shop; git remote add origin ../origin

@@ -3,12 +3,12 @@
 import pytest
 
 from sot_tui.base import about
+from sot_tui.git import git
+from sot_tui.git.branches.operations import read_operation
+from sot_tui.git.branches.resets import read_resets
+from sot_tui.git.copies import ProjectCopy
+from sot_tui.git.timed_process import GitReader
 from sot_tui.servers.creating import create_copy
-from sot_tui.work import git
-from sot_tui.work.branches.operations import read_operation
-from sot_tui.work.branches.resets import read_resets
-from sot_tui.work.copies import ProjectCopy
-from sot_tui.work.timed_process import GitReader
 from tests.merges.prepared import raising
 
 pytestmark = pytest.mark.usefixtures("with_git_3")

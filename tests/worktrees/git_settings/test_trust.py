@@ -5,8 +5,8 @@ import os
 import pytest
 
 from sot_tui.base.errors import SotError
-from sot_tui.work import checkout, git
-from sot_tui.work.timed_process import GitReader
+from sot_tui.git import checkout, git
+from sot_tui.git.timed_process import GitReader
 
 START = "git init -qb main shop; git -C shop commit -q --allow-empty -m first; "
 BARE = "git clone -q --bare shop api.git; git --git-dir=api.git worktree add -q tree main"

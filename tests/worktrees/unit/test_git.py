@@ -11,8 +11,8 @@ import pytest
 
 from sot_tui.base import processes
 from sot_tui.base.errors import RefusedError, UnreadableError
-from sot_tui.work import checkout, git, worktree_journal
-from sot_tui.work.worktrees import Worktree
+from sot_tui.git import checkout, git, worktree_journal
+from sot_tui.git.worktrees import Worktree
 from tests.merges.prepared import raising, repo
 from tests.support.isolation import SYSTEM_PATH
 

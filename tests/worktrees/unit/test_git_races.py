@@ -5,7 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from sot_tui.work import git
+from sot_tui.git import git
 
 
 @pytest.fixture

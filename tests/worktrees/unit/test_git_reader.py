@@ -7,8 +7,8 @@ from types import SimpleNamespace
 import pytest
 
 from sot_tui.base.errors import UnreadableError
-from sot_tui.work import timed_process
-from sot_tui.work.timed_process import BackgroundGitRead, GitReader
+from sot_tui.git import timed_process
+from sot_tui.git.timed_process import BackgroundGitRead, GitReader
 from tests.planned.stand_ins import git, make_repository
 
 pytestmark = pytest.mark.guard

@@ -6,11 +6,11 @@ import subprocess
 
 import pytest
 
-from sot_tui.work.checks.steps import classify_step, keep_only_tests
-from sot_tui.work.working_copy.proposal import propose_commands
-from sot_tui.work.working_copy.question import read_question
-from sot_tui.work.working_copy.toolchains import ProjectFolder, read_project_folder
-from sot_tui.work.working_copy.values import OfferedStep
+from sot_tui.git.checks.steps import classify_step, keep_only_tests
+from sot_tui.git.working_copy.proposal import propose_commands
+from sot_tui.git.working_copy.question import read_question
+from sot_tui.git.working_copy.toolchains import ProjectFolder, read_project_folder
+from sot_tui.git.working_copy.values import OfferedStep
 from tests.worktrees.linked import write_files
 
 NPM = {"package.json": json.dumps({"scripts": {"test": "node --test", "lint": "eslint ."}}), "package-lock.json": ""}

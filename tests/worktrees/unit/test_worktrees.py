@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 from sot_tui.comm import registry
-from sot_tui.work import worktrees
-from sot_tui.work.worktrees import (
+from sot_tui.git import worktrees
+from sot_tui.git.worktrees import (
     UncommittedFileCounts,
     Worktree,
     WorktreeOrigin,

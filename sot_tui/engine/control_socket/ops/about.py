@@ -7,11 +7,11 @@ import os
 from typing import TYPE_CHECKING
 
 from sot_tui.base import paths
+from sot_tui.client.client import PROTOCOL
 from sot_tui.engine.control_socket.ops.admission import ClientRole
 from sot_tui.engine.control_socket.ops.request import InvalidRequestPayload, OpContext, OpReply, OpRequest
 from sot_tui.engine.terminals.capsule.capsule_protocol import PROTOCOL_VERSION
 from sot_tui.engine.terminals.environment import agent_accounts
-from sot_tui.wire.client import PROTOCOL
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence

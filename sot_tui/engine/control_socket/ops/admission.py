@@ -13,10 +13,10 @@ from enum import StrEnum
 from typing import Any
 
 from sot_tui.base import about
+from sot_tui.client import versions
+from sot_tui.client.client import PROTOCOL, DaemonFrame, format_payload_for_error
+from sot_tui.client.machines import releases
 from sot_tui.comm import frames
-from sot_tui.wire import versions
-from sot_tui.wire.client import PROTOCOL, DaemonFrame, format_payload_for_error
-from sot_tui.wire.machines import releases
 
 TEXT_LIMIT = 1024
 """The maximum length of any string in a hello."""

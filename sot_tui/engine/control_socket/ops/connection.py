@@ -13,9 +13,9 @@ from collections import deque
 from contextlib import suppress
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
+from sot_tui.client import client as wire
 from sot_tui.engine.control_socket.ops.admission import ClientHello, ClientRole
 from sot_tui.fleet.values.fleet import Fleet
-from sot_tui.wire import client as wire
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Mapping, Sequence

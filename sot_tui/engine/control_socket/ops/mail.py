@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.text import sanitize_line
-from sot_tui.caller import ancestry, operators
 from sot_tui.comm.names import NOTICE_SENDER
 from sot_tui.engine.control_socket.ops.request import (
     OpContext,
@@ -23,6 +22,7 @@ from sot_tui.engine.control_socket.ops.request import (
 )
 from sot_tui.engine.control_socket.ops.window_ops import identify_command_sender
 from sot_tui.engine.mail.filer import DeliveryRequest, InboxDeliveryFailure, InboxDeliverySuccess
+from sot_tui.identity import ancestry, operators
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

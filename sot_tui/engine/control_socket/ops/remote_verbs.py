@@ -7,13 +7,14 @@ from __future__ import annotations
 
 from sot_tui.agents.definition import expand_home
 from sot_tui.base.errors import SotError
-from sot_tui.caller import identity, spawning, start_defaults
 from sot_tui.engine.control_socket.ops.request import OpContext, OpReply, OpRequest, build_error_reply
 from sot_tui.engine.terminals import start_checks
 from sot_tui.fleet import notice_policy
 from sot_tui.fleet.queries import agent_names, turn_progress
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.user_marks import UserPreferencesFile
+from sot_tui.identity import session_identity as identity
+from sot_tui.spawn import spawning, start_defaults
 
 
 async def get_agent_turn_status(context: OpContext, request: OpRequest) -> OpReply:

@@ -15,6 +15,7 @@ from sot_tui.engine.control_socket.ops.command_receipts import RemoteCommandResu
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
 
+    from sot_tui.client.links import LinkStatus
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.client import LocalEngine
     from sot_tui.engine.control_socket.ops.connection import PeerConnection
@@ -22,7 +23,6 @@ if TYPE_CHECKING:
     from sot_tui.engine.mail.filer import InboxDeliverer
     from sot_tui.engine.terminals.row import TerminalRequestRefused
     from sot_tui.engine.terminals.row_manager import RowManager
-    from sot_tui.wire.links import LinkStatus
 
 
 class InvalidRequestPayload(Exception):

@@ -16,6 +16,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from sot_tui.base import paths, peers
+from sot_tui.client import client as wire
 from sot_tui.comm import names
 from sot_tui.engine.client import TerminalUnavailable
 from sot_tui.engine.control_socket.ops import window_ops
@@ -29,7 +30,6 @@ from sot_tui.engine.control_socket.ops.request import (
 from sot_tui.engine.service_supervisor import wait_for_event
 from sot_tui.engine.terminals import last_screen
 from sot_tui.engine.terminals.capsule import capsule_protocol
-from sot_tui.wire import client as wire
 
 if TYPE_CHECKING:
     from sot_tui.engine.control_socket.ops.connection import PeerConnection

@@ -16,7 +16,6 @@ from sot_tui.agents import arguments, catalog
 from sot_tui.agents.report import BLOCKED
 from sot_tui.base import paths, processes
 from sot_tui.base.errors import SotError
-from sot_tui.caller import start_defaults, user_check
 from sot_tui.comm import names, registry
 from sot_tui.engine.control_socket.ops.mail import refuse_impersonation
 from sot_tui.engine.control_socket.ops.request import (
@@ -32,6 +31,8 @@ from sot_tui.engine.terminals.recognition.live_screen import explain_live_screen
 from sot_tui.engine.terminals.row import NewTerminalSpec, Row, TerminalPhase, TerminalRequestRefused
 from sot_tui.fleet.explanation import lines_as_json
 from sot_tui.fleet.terminals import agent_kind_in_terminal
+from sot_tui.identity import user_check
+from sot_tui.spawn import start_defaults
 from sot_tui.wake import dialog
 
 ORIGIN_BYTES = 128

@@ -20,7 +20,8 @@ from typing import TYPE_CHECKING, Any, cast
 from sot_tui.agents.channels.request_form import list_or_empty
 from sot_tui.base import json_values, processes
 from sot_tui.base.text import sanitize_line
-from sot_tui.caller import user_check
+from sot_tui.client import client as wire
+from sot_tui.client.local_engine import NOT_A_PERSON
 from sot_tui.engine.client import (
     COMMANDS,
     Command,
@@ -46,10 +47,9 @@ from sot_tui.fleet.reading import fleet_deltas
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.user_marks import UserPreferencesFile
 from sot_tui.fleet.values.fleet import Fleet
+from sot_tui.identity import user_check
 from sot_tui.notify import settings, unhooked_needs
 from sot_tui.notify.phone import switch
-from sot_tui.wire import client as wire
-from sot_tui.wire.local_engine import NOT_A_PERSON
 
 if TYPE_CHECKING:
     from sot_tui.engine.control_socket.ops.connection import PeerConnection

@@ -14,8 +14,6 @@ from typing import TYPE_CHECKING
 
 from sot_tui.agents.permission_modes import USUAL
 from sot_tui.base.errors import SotError, describe_error
-from sot_tui.base.git.check import CheckState, WorkCheck
-from sot_tui.caller import start_defaults
 from sot_tui.engine.checks.base_trial import BaseTrials
 from sot_tui.engine.client import EventTopic, RemovePrompt, StopAgentTerminal
 from sot_tui.engine.commands import CommandContext
@@ -33,9 +31,11 @@ from sot_tui.fleet.planned.task_file import FAILED, StoredTask
 from sot_tui.fleet.planned.task_list import ListedTask
 from sot_tui.fleet.planned.warnings import trials as warnings
 from sot_tui.fleet.roster import get_roster
-from sot_tui.work import removal
-from sot_tui.work.checks.inputs import read_approved_check
-from sot_tui.work.checks.totals import has_no_tests
+from sot_tui.git import removal
+from sot_tui.git.checks.check import CheckState, WorkCheck
+from sot_tui.git.checks.inputs import read_approved_check
+from sot_tui.git.checks.totals import has_no_tests
+from sot_tui.spawn import start_defaults
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -47,7 +47,7 @@ if TYPE_CHECKING:
     from sot_tui.fleet.planned.agents import TaskAgent
     from sot_tui.fleet.planned.values import PlannedTask
     from sot_tui.fleet.planned.warnings.values import PlanWarning
-    from sot_tui.work.checks.values import BaseResult
+    from sot_tui.git.checks.values import BaseResult
 
 POLL_SECS = 0.5
 SETTLE_SECS = 5.0

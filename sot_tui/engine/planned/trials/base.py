@@ -6,18 +6,18 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.agents.permission_modes import SANDBOX
 from sot_tui.base.clock import is_within
-from sot_tui.base.git.check import describe_skipped_tests
 from sot_tui.base.plurals import pluralize
 from sot_tui.engine.checks.base_trial import BaseTrials
 from sot_tui.fleet.lifecycle.phases import Cause, Phase
 from sot_tui.fleet.lifecycle.status import get_task_status
 from sot_tui.fleet.planned.warnings import agents as agent_warnings, project as project_warnings
 from sot_tui.fleet.roster import get_roster
-from sot_tui.work import git, project
-from sot_tui.work.branches import start_point
-from sot_tui.work.checks.inputs import find_unapproved_command
-from sot_tui.work.checks.values import FRESH_SECS
-from sot_tui.work.worktrees import join_names_with_limit
+from sot_tui.git import git, project
+from sot_tui.git.branches import start_point
+from sot_tui.git.checks.check import describe_skipped_tests
+from sot_tui.git.checks.inputs import find_unapproved_command
+from sot_tui.git.checks.values import FRESH_SECS
+from sot_tui.git.worktrees import join_names_with_limit
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from sot_tui.engine.planned.trials.script import COMMAND
 from sot_tui.fleet.lifecycle.phases import Cause
 from sot_tui.fleet.planned.warnings import trials as warnings
-from sot_tui.work.checks.output import pick_failure_line
+from sot_tui.git.checks.output import pick_failure_line
 
 if TYPE_CHECKING:
     from sot_tui.engine.planned.trials.script import ScriptRun

@@ -8,8 +8,8 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from sot_tui.base.task_text import TRIAL_START
-from sot_tui.work import project
-from sot_tui.work.checks.output import excerpt_failure
+from sot_tui.git import project
+from sot_tui.git.checks.output import excerpt_failure
 
 _FOLDER = ".sot-tui-trial"
 COMMAND = f"sh {_FOLDER}/run"

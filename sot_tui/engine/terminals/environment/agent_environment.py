@@ -16,10 +16,10 @@ from sot_tui.agents.definition import AgentDefinition, expand_home
 from sot_tui.base import paths
 from sot_tui.base.program import install_folder as commands_folder
 from sot_tui.engine.terminals.environment.agent_accounts import choose_account
-from sot_tui.work import project_environment
-from sot_tui.work.shell.running import COMMANDS_VARIABLE, NEW_VARIABLE, NO_TMUX_SERVER
-from sot_tui.work.working_copy.build_folders import drop_worktree_builds
-from sot_tui.work.working_copy.environment import WORKTREE_VARIABLES, count_own_path_entries
+from sot_tui.git import project_environment
+from sot_tui.git.shell.running import COMMANDS_VARIABLE, NEW_VARIABLE, NO_TMUX_SERVER
+from sot_tui.git.working_copy.build_folders import drop_worktree_builds
+from sot_tui.git.working_copy.environment import WORKTREE_VARIABLES, count_own_path_entries
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

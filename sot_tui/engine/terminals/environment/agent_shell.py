@@ -12,11 +12,11 @@ from sot_tui.agents import catalog, custom_agents
 from sot_tui.base.errors import SotError, describe_error
 from sot_tui.base.text import sanitize_line
 from sot_tui.engine.terminals.environment.agent_environment import may_choose_account
-from sot_tui.work.project_environment import find_checkout_above, is_set_by, list_exports_of_other_project
-from sot_tui.work.shell import agent_call, variables
-from sot_tui.work.shell.running import UserShell
-from sot_tui.work.working_copy.environment import find_working_copy
-from sot_tui.work.worktrees import join_names_with_limit
+from sot_tui.git.project_environment import find_checkout_above, is_set_by, list_exports_of_other_project
+from sot_tui.git.shell import agent_call, variables
+from sot_tui.git.shell.running import UserShell
+from sot_tui.git.working_copy.environment import find_working_copy
+from sot_tui.git.worktrees import join_names_with_limit
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

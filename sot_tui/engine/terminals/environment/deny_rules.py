@@ -11,8 +11,8 @@ from sot_tui.agents.carried_rules import ProjectCopies
 from sot_tui.agents.project_rules import AgentInProject, escape_glob
 from sot_tui.base import paths
 from sot_tui.base.errors import SotError
-from sot_tui.work import git, ignored_files, side_folders, worktrees
-from sot_tui.work.reviews.reviewer_run import locate_agent
+from sot_tui.git import git, ignored_files, side_folders, worktrees
+from sot_tui.git.reviews.reviewer_run import locate_agent
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

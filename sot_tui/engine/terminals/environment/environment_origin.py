@@ -12,10 +12,10 @@ from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog, custom_agents
 from sot_tui.base import paths, processes, runner
-from sot_tui.caller import user_check
 from sot_tui.engine.terminals.environment.agent_environment import is_user_variable
+from sot_tui.git.shell import running, variables
+from sot_tui.identity import user_check
 from sot_tui.setup.services import LAUNCHD_LABEL
-from sot_tui.work.shell import running, variables
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

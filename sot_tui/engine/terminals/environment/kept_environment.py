@@ -13,15 +13,15 @@ from typing import TYPE_CHECKING, NamedTuple
 from sot_tui.agents import catalog
 from sot_tui.engine.terminals.environment import agent_environment, agent_shell
 from sot_tui.fleet.planned.task_file import KeptEnvironment
-from sot_tui.work import project_environment
-from sot_tui.work.shell.running import COMMANDS_VARIABLE, EXPORTS_VARIABLE, NEW_VARIABLE, SHELL_VARIABLE
-from sot_tui.work.worktrees import join_names_with_limit
+from sot_tui.git import project_environment
+from sot_tui.git.shell.running import COMMANDS_VARIABLE, EXPORTS_VARIABLE, NEW_VARIABLE, SHELL_VARIABLE
+from sot_tui.git.worktrees import join_names_with_limit
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
     from sot_tui.comm.home import CommHome
-    from sot_tui.work.shell.variables import ShellVariables
+    from sot_tui.git.shell.variables import ShellVariables
 
 ADDED_VARIABLE = "_SOT_ADDED"
 """In a terminal, the names of the variables that its start has set. The next start sets them again."""

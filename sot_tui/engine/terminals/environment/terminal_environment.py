@@ -19,7 +19,7 @@ from sot_tui.engine.terminals.environment import (
 )
 from sot_tui.engine.terminals.environment.kept_environment import ADDED_VARIABLE, EnvironmentRecord, RestoredEnvironment
 from sot_tui.fleet.planned.task_file import KeptEnvironment
-from sot_tui.work.shell.running import SHELL_VARIABLE
+from sot_tui.git.shell.running import SHELL_VARIABLE
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping

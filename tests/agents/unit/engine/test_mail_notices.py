@@ -9,11 +9,11 @@ import pytest
 from sot_tui.agents.channels import mail_signals
 from sot_tui.agents.report import FILE, StatusReport
 from sot_tui.agents.sessions.session import BY_QUEUE, BY_SERVER, BY_SIGNAL_FILE, INTERRUPTED, Session
-from sot_tui.caller import announced_mail
 from sot_tui.comm import inbox
 from sot_tui.engine.mail import notices as mail_notices
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
 from sot_tui.fleet.values.mail import InboxSummary
+from sot_tui.identity import announced_mail
 from tests.support.simulated_engine import run_inline
 from tests.support.state_scene import (
     NOW,

@@ -15,8 +15,8 @@ from sot_tui.fleet.planned.conditions import AFTER, AT, IN_TURN, MERGED, RESET, 
 from sot_tui.fleet.planned.values import STARTING_NOTE, PlannedTask
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values.prompts import PromptQueue, QueuedPrompt
-from sot_tui.work import awaited
-from sot_tui.work.awaited import AwaitedWork
+from sot_tui.git import awaited
+from sot_tui.git.awaited import AwaitedWork
 from tests.support.state_scene import LIMIT, NOW, make_fleet, make_row, running, scene
 
 __all__ = ["scene"]

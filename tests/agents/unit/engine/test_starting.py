@@ -5,10 +5,10 @@ from types import SimpleNamespace
 import pytest
 
 from sot_tui.base.errors import UnreadableError
-from sot_tui.caller import start_defaults
 from sot_tui.engine.client import CreateRow
 from sot_tui.engine.terminals import starting
 from sot_tui.engine.terminals.row import Row, TerminalPhase, TerminalRequestRefused
+from sot_tui.spawn import start_defaults
 from tests.support.state_scene import make_fleet, scene
 
 __all__ = ["scene"]

@@ -5,7 +5,7 @@ from sot_tui.agents.sessions.session import Session
 from sot_tui.fleet import overview
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.user_marks import UserMarks
-from sot_tui.pulls.values import PullRequest, PullRequestStatus
+from sot_tui.git.pulls.values import PullRequest, PullRequestStatus
 from tests.support.state_scene import NOW
 
 

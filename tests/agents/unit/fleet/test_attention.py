@@ -6,7 +6,6 @@ from sot_tui.agents.report import TITLE, StatusReport
 from sot_tui.agents.sessions.handle_links import HandleSessionLink
 from sot_tui.agents.sessions.session import Session
 from sot_tui.agents.sessions.usage import SessionUsage
-from sot_tui.base.git.check import CheckState, WorkCheck
 from sot_tui.fleet import needs, overview, queue_file
 from sot_tui.fleet.planned.values import PlannedTask
 from sot_tui.fleet.queue_file import BY_USER, StoredPrompt, StoredPromptQueue
@@ -24,7 +23,8 @@ from sot_tui.fleet.values.mail import InboxSummary
 from sot_tui.fleet.values.prompts import Continuation, PromptQueue, QueuedPrompt
 from sot_tui.fleet.values.requests import KEYS, MAIL, PendingAgentRequest
 from sot_tui.fleet.values.states import State
-from sot_tui.pulls.values import PullRequest, PullRequestStatus
+from sot_tui.git.checks.check import CheckState, WorkCheck
+from sot_tui.git.pulls.values import PullRequest, PullRequestStatus
 from tests.agents.unit.fleet.sample_agents import feedback, first, list_agents, session
 from tests.support.screens.fleets import NOW
 from tests.support.screens.scenes import Scene

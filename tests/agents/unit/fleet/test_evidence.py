@@ -8,13 +8,13 @@ from pathlib import Path
 import pytest
 from hypothesis import given, strategies as st
 
-from sot_tui import cli
 from sot_tui.agents import catalog, custom_agents, report, terminal_status
 from sot_tui.agents.report import BackgroundTask, StatusReport
 from sot_tui.agents.sessions.handle_links import HandleSessionLink
 from sot_tui.agents.sessions.session import Session
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.disk import Disk
+from sot_tui.cli import dispatch
 from sot_tui.fleet import from_registry
 from sot_tui.fleet.evidence import AgentStateInputs, Moment, derive_agent_state, derive_state_ignoring_background_tasks
 from sot_tui.fleet.values.fleet import Fleet
@@ -105,7 +105,7 @@ def test_first_matching_piece_of_evidence_decides_the_state(known, line):
 
 @pytest.mark.parametrize("name", REPORTS)
 def test_replayed_session_has_the_reported_state_and_text_at_each_moment(name, capsys):
-    assert cli.main(["screen", str(SESSIONS / name), "--every", "--json"]) == 0
+    assert dispatch.main(["screen", str(SESSIONS / name), "--every", "--json"]) == 0
     printed = [json.loads(line) for line in capsys.readouterr().out.splitlines()]
     by_moment = {round(line["at"], 3): line for line in printed}
     standing = {}

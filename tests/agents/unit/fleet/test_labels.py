@@ -4,6 +4,7 @@ import pytest
 
 from sot_tui.agents.sessions.session import BY_SERVER, Session
 from sot_tui.base.errors import RefusedError
+from sot_tui.cli.shared import agent_lookup
 from sot_tui.comm import names
 from sot_tui.comm.home import CommHome
 from sot_tui.fleet import as_json, labels, overview
@@ -16,7 +17,6 @@ from sot_tui.fleet.user_marks import UserMarks
 from sot_tui.fleet.values.fleet import Fleet
 from sot_tui.fleet.values.registry import RegistryEntry
 from sot_tui.fleet.values.terminals import RowSnapshot
-from sot_tui.verbs.shared import agent_lookup
 from tests.agents.unit.fleet.sample_agents import session
 from tests.support.screens.fleets import agents, entry, fleet
 from tests.support.state_scene import make_entry, make_fleet, make_row

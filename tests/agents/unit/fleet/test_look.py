@@ -12,13 +12,13 @@ import pytest
 from hypothesis import given, strategies as st
 
 from sot_tui.base import config
+from sot_tui.cli.shared import fleet_snapshot
+from sot_tui.client import endpoints
 from sot_tui.comm import frames, registry
 from sot_tui.fleet import from_registry, snoozes
 from sot_tui.fleet.reading import scan
 from sot_tui.fleet.values.attention import AgentStateWhenSnoozed
 from sot_tui.fleet.values.registry_lock import STUCK_LOCK_SECS, RegistryLockPhase
-from sot_tui.verbs.shared import fleet_snapshot
-from sot_tui.wire import endpoints
 from tests.support.fake_system import JumpingClock
 from tests.support.mailbox import TS, mail_home
 

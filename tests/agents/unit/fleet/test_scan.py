@@ -9,12 +9,12 @@ import pytest
 from sot_tui.base import paths
 from sot_tui.base.config import load_config
 from sot_tui.base.json_values import encode_value
+from sot_tui.client import endpoints
 from sot_tui.comm import questions, registry
 from sot_tui.fleet import from_registry, open_questions
 from sot_tui.fleet.merges import MergeQueueEntry, MergeState
 from sot_tui.fleet.reading import scan
 from sot_tui.fleet.values.mail import InboxSummary, MailCountStatus
-from sot_tui.wire import endpoints
 from tests.support.state_scene import scene
 
 __all__ = ["scene"]

@@ -6,7 +6,6 @@ from sot_tui.agents import limit_messages
 from sot_tui.agents.report import FILE, REPORT, StatusReport
 from sot_tui.agents.sessions.session import INTERRUPTED, Session
 from sot_tui.agents.sessions.usage import RateLimitWindow, SessionUsage
-from sot_tui.base.git.status import GitStatus
 from sot_tui.fleet import as_json, merges, notice_policy, proc_locks, usage
 from sot_tui.fleet.occupants import list_agent_folders_and_activity
 from sot_tui.fleet.roster import get_roster
@@ -17,7 +16,8 @@ from sot_tui.fleet.status.reviews import AgentReview
 from sot_tui.fleet.status.unmerged import find_unmerged_work
 from sot_tui.fleet.values.requests import PendingAgentRequest
 from sot_tui.fleet.values.states import State
-from sot_tui.pulls.values import PullRequest, PullRequestStatus
+from sot_tui.git.pulls.values import PullRequest, PullRequestStatus
+from sot_tui.git.status import GitStatus
 from tests.agents.unit.fleet.sample_agents import first, session
 from tests.support.screens.fleets import agents, entry, fleet
 from tests.support.screens.scenes import Scene

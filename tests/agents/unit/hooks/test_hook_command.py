@@ -9,11 +9,11 @@ import pytest
 from sot_tui.agents.channels import mail_signals
 from sot_tui.agents.sessions import handle_links
 from sot_tui.base.errors import RefusedError, StdoutWriteError
-from sot_tui.caller import identity, terminal_join
+from sot_tui.cli.commands import hook as verb, notify
+from sot_tui.client import hook_to_engine
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.hooks import hook_events, hook_input, hook_server, mail_notice, plugin, poll_permission, turn_end
-from sot_tui.verbs import hook as verb, notify
-from sot_tui.wire import hook_to_engine
+from sot_tui.identity import session_identity, terminal_join
 from tests.support.in_process_commands import run
 
 __all__ = ["run"]
@@ -70,8 +70,10 @@ def test_prompt_hook_leaves_the_status_alone_if_it_is_off_or_the_event_is_not_fo
         patch.setattr(verb, "_is_superseded_by_installed_hook", lambda *_: True)
         hook("prompt", prompt="go")
     with monkeypatch.context() as patch:
-        resolve = identity.resolve_identity
-        patch.setattr(identity, "resolve_identity", lambda *args: resolve(*args)._replace(refusal="a sub-agent"))
+        resolve = session_identity.resolve_identity
+        patch.setattr(
+            session_identity, "resolve_identity", lambda *args: resolve(*args)._replace(refusal="a sub-agent")
+        )
         hook("prompt", prompt="go")
     is_taken = replace(handle_links, "is_handle_used_by_other_agent", result=True)
     hook("prompt", prompt="go")

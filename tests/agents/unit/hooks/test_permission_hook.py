@@ -7,9 +7,9 @@ import pytest
 from sot_tui.agents import claude, codex
 from sot_tui.agents.channels import mail_signals
 from sot_tui.base import start_lock
+from sot_tui.client import hook_to_engine
 from sot_tui.hooks import permission_hook
 from sot_tui.hooks.hook_input import HookInput
-from sot_tui.wire import hook_to_engine
 from tests.agents.unit.hooks.hook_scene import agent
 from tests.support.state_scene import NOW, scene
 

@@ -6,11 +6,11 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui import cli
 from sot_tui.agents.catalog import WITH_HOOKS
-from sot_tui.caller.ancestry import AncestorChain, AncestorProcess, analyze_ancestry
+from sot_tui.cli import dispatch
 from sot_tui.hooks import subagent
 from sot_tui.hooks.hook_input import HookInput
+from sot_tui.identity.ancestry import AncestorChain, AncestorProcess, analyze_ancestry
 
 
 def event(command: object, **more: object) -> HookInput:
@@ -80,11 +80,11 @@ def test_only_the_main_agent_may_call_our_tools(fields, is_denied):
 
 def test_every_verb_is_classified_as_allowed_or_denied_for_subagents() -> None:
     """A verb that is named nowhere here would be open to subagents by forgetting."""
-    of_a_person = {"explain", "doctor", "info", "hook", "hooks", "install", "service", *cli.EXTERNAL_MODULES}
+    of_a_person = {"explain", "doctor", "info", "hook", "hooks", "install", "service", *dispatch.EXTERNAL_MODULES}
     of_a_person |= {"notify", "notifyd", "session-metadata", "needs", "away", "find", "finished", "changes"}
     of_a_person |= {"setup", "prompt", "prompt-channel", "machine", "accept", "reject"}
-    named = {verb for verb in cli.VERBS if verb.startswith(subagent.SESSION_VERBS)}
-    assert set(cli.VERBS) - of_a_person <= named | of_a_person
+    named = {verb for verb in dispatch.VERBS if verb.startswith(subagent.SESSION_VERBS)}
+    assert set(dispatch.VERBS) - of_a_person <= named | of_a_person
     assert not named & of_a_person
 
 

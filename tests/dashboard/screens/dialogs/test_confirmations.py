@@ -4,13 +4,13 @@ import pytest
 from textual.events import Key
 
 from sot_tui.engine import client as commands
+from sot_tui.git.working_copy.values import ProjectQuestion, ProjectRecipe
 from sot_tui.screens import actions
 from sot_tui.screens.dialogs import set_up
 from sot_tui.screens.dialogs.confirm import ConfirmDialog, Dangerous
 from sot_tui.screens.dialogs.hand_over import HandOverDialog
 from sot_tui.screens.dialogs.project import ProjectDialog
 from sot_tui.screens.dialogs.yes_no import ConfirmationButton
-from sot_tui.work.working_copy.values import ProjectQuestion, ProjectRecipe
 from tests.answers.screens.opening import hold_replies, showing
 from tests.support.screens.scenes import open_scene
 

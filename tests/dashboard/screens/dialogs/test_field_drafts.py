@@ -7,6 +7,7 @@ from textual.widgets import Input
 
 from sot_tui.engine import client as commands
 from sot_tui.fleet.planned.conditions import AT, NOW, StartCondition
+from sot_tui.git.working_copy.values import ProjectQuestion, ProjectRecipe
 from sot_tui.screens.answers.questions import question_from_request
 from sot_tui.screens.dialogs.hand_over import HandOverDialog
 from sot_tui.screens.dialogs.name_and_note import NameAndNoteDialog
@@ -19,7 +20,6 @@ from sot_tui.screens.prompts.box import SendWhenDialog
 from sot_tui.screens.pulls.dialog import PullRequestDialog
 from sot_tui.screens.terminals import live
 from sot_tui.screens.text_box import field_draft
-from sot_tui.work.working_copy.values import ProjectQuestion, ProjectRecipe
 from tests.answers.screens.test_requests import ASKED
 from tests.planned.test_task_dialogs import SECOND
 from tests.pulls.test_confirming_in_dialogs import planned

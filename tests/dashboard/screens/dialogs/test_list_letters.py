@@ -6,11 +6,11 @@ import pytest
 from textual.containers import VerticalScroll
 
 from sot_tui.engine.client import MergePreviews, PreviewMerges, UncommittedFile
+from sot_tui.git.working_copy.values import OfferedStep, ProjectQuestion, ProjectRecipe
 from sot_tui.screens.dialogs.project import ProjectDialog
 from sot_tui.screens.merges.plan_dialog import MergeDialog
 from sot_tui.screens.terminals import live
 from sot_tui.screens.widgets.tick_list import TickList
-from sot_tui.work.working_copy.values import OfferedStep, ProjectQuestion, ProjectRecipe
 from tests.support.screens.merge_scene import MergeScene, preview
 from tests.support.screens.scenes import open_scene, press
 

@@ -26,6 +26,7 @@ from sot_tui.engine.client import (
 )
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.terminals import describe_how_program_ended
+from sot_tui.git import new_worktree
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.help import HelpScreen
 from sot_tui.screens.list.nav import AgentListScreen
@@ -34,7 +35,6 @@ from sot_tui.screens.start_form.dialog import StartAgentDialog
 from sot_tui.screens.start_form.form import StartAgentForm
 from sot_tui.screens.widgets.lines import LineList
 from sot_tui.screens.widgets.radio_choice import RadioGroup
-from sot_tui.work import new_worktree
 from tests.support.screens.fleets import FakeClient, fleet_with_rows
 from tests.support.screens.real_engine import OpenDashboard, joined_dashboard
 from tests.support.screens.scenes import open_scene, press

@@ -2,8 +2,8 @@
 
 import pytest
 
-from sot_tui.base.git.status import GitStatus
 from sot_tui.engine.client import CommandOutcome, StopAgentTerminal
+from sot_tui.git.status import GitStatus
 from tests.support.screens.fleets import agents, entry
 from tests.support.screens.scenes import Scene, open_scene, press
 

@@ -7,11 +7,11 @@ from hypothesis import given, strategies as st
 
 from sot_tui.agents.report import IDLE, REPORT, StatusReport
 from sot_tui.agents.transcripts.reading.entries import ANSWER, MAIL, PROMPT, TranscriptEntry
-from sot_tui.base.git.status import GitStatus
 from sot_tui.engine.client import ConversationPage, ReadConversationPage, ResumeRow, StopAgentTerminal
 from sot_tui.fleet.overview import build_agent_list_snapshot
 from sot_tui.fleet.status.reviews import FAILED, AgentReview
 from sot_tui.fleet.user_marks import UserMarks
+from sot_tui.git.status import GitStatus
 from sot_tui.screens import show
 from sot_tui.screens.conversation.values import Transcript
 from sot_tui.screens.list.titles import LineTitle, _split_where_they_differ

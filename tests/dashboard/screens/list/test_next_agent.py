@@ -4,8 +4,8 @@ from itertools import product
 
 import pytest
 
-from sot_tui.base.git.status import GitStatus
 from sot_tui.engine.client import AnswerDialog
+from sot_tui.git.status import GitStatus
 from sot_tui.screens.answers.confirmations import describe_lasting_answer
 from sot_tui.screens.list.selection import NextAgentCandidate, NextAgentChoice, choose_next_agent
 from tests.support.screens.scenes import Scene, open_scene, press

@@ -2,7 +2,7 @@
 
 import re
 
-from sot_tui.work.branches.landed import SQUASH_TRAILER
+from sot_tui.git.branches.landed import SQUASH_TRAILER
 from tests.merges.decisions.people import read_phases
 from tests.outcomes.history import list_turn_refs, read_plan
 from tests.pulls.local_github import git

@@ -6,14 +6,14 @@ import shutil
 from contextlib import contextmanager
 
 from sot_tui.base.disk import Disk
-from sot_tui.base.git.decision_file import read_decisions
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.daemon.moving import rewrite_paths_after_folder_move
-from sot_tui.pulls.cache import PullRequestCache
-from sot_tui.work.merges.context import MergeContext
-from sot_tui.work.pulls.combined import following
-from sot_tui.work.working_copy import question
-from sot_tui.work.working_copy.values import ProjectRecipe
+from sot_tui.git.decisions.decision_file import read_decisions
+from sot_tui.git.merges.context import MergeContext
+from sot_tui.git.pulls.cache import PullRequestCache
+from sot_tui.git.pulls.combined import following
+from sot_tui.git.working_copy import question
+from sot_tui.git.working_copy.values import ProjectRecipe
 from tests.merges.decisions.model.agents import IGNORED, Agent, PlannedAgent, Task
 from tests.merges.decisions.model.checker import Checker
 from tests.merges.decisions.model.keys import press_merge_key

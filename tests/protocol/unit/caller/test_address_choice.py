@@ -9,7 +9,8 @@ import pytest
 from sot_tui.agents.sessions import handle_links
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import UnreadableError
-from sot_tui.caller import (
+from sot_tui.comm import registry
+from sot_tui.identity import (
     handle_choice,
     handle_owners,
     handle_spelling,
@@ -19,8 +20,7 @@ from sot_tui.caller import (
     self_files,
     terminal_self_files,
 )
-from sot_tui.caller.handle_owners import AddressOwnerLookup
-from sot_tui.comm import registry
+from sot_tui.identity.handle_owners import AddressOwnerLookup
 from tests.protocol.unit.caller.joining_session import others, run_by_claude, session
 from tests.support.fake_session import NOW, FakeSession
 

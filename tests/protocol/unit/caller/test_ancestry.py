@@ -13,9 +13,9 @@ import pytest
 
 from sot_tui.base.process_backends import procfs
 from sot_tui.base.process_proof import SystemProcessInfo
-from sot_tui.caller import ancestry
-from sot_tui.caller.ancestry import AncestorChain, AncestorProcess, TerminalAncestryCheckResult
 from sot_tui.comm.home import CommHome
+from sot_tui.identity import ancestry
+from sot_tui.identity.ancestry import AncestorChain, AncestorProcess, TerminalAncestryCheckResult
 
 
 class Entry(NamedTuple):
@@ -115,7 +115,7 @@ def test_walk_keeps_empty_or_non_utf8_arguments_unchanged() -> None:
 @linux_only
 def test_parent_lookup_names_its_program() -> None:
     code = (
-        "import os; from sot_tui.caller import ancestry; from sot_tui.comm.home import CommHome; "
+        "import os; from sot_tui.identity import ancestry; from sot_tui.comm.home import CommHome; "
         "print(ancestry.read_parent_program_name(CommHome('/none'), os.getpid()))"
     )
     outer = ["bash", "-c", 'exec -a /x/sotd bash -c \'"$0" -c "$1"; exit\' "$0" "$1"', sys.executable, code]

@@ -10,9 +10,9 @@ import pytest
 
 from sot_tui.base.process_backends.interface import ProcessStatus
 from sot_tui.base.processes import UNKNOWN
-from sot_tui.caller import ancestry, identity, joining, start as session_start
-from sot_tui.caller.ancestry import AncestorAgentsReport, TerminalAncestryCheckResult
 from sot_tui.comm.home import CommHome
+from sot_tui.identity import ancestry, joining, session_identity, start as session_start
+from sot_tui.identity.ancestry import AncestorAgentsReport, TerminalAncestryCheckResult
 from tests.protocol.golden.tables import rows
 from tests.support.fake_session import FakeSession, MachineWithAncestors
 
@@ -216,7 +216,7 @@ def test_row_proved_by_the_listing_joins_reads_and_leaves_as_its_handle(comm_hom
     assert session.who_am_i().name == "alpha-Box-A"
     stray = on_mac(comm_home.parent, 732)
     stray.write_self_file("alpha-Box-A\nrepo=alpha\nroot={root}\n")
-    assert identity.explain_why_cannot_send(stray.who_am_i()) is not None
+    assert session_identity.explain_why_cannot_send(stray.who_am_i()) is not None
     assert isinstance(joining.unregister_session(session.home, session.who_am_i()), joining.LeaveSuccess)
 
 

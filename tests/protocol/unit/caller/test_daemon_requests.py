@@ -4,9 +4,10 @@ import pytest
 
 from sot_tui.base import processes
 from sot_tui.base.program import NO_PROGRAMS_VARIABLE
-from sot_tui.caller import rows, spawning, start_defaults, user_check
+from sot_tui.client import client as wire, hook_to_engine, local_engine
 from sot_tui.engine.daemon import hosting
-from sot_tui.wire import client as wire, hook_to_engine, local_engine
+from sot_tui.identity import rows, user_check
+from sot_tui.spawn import spawning, start_defaults
 from tests.protocol.unit.caller.mailing_session import session
 
 __all__ = ["session"]

@@ -11,9 +11,9 @@ import pytest
 
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError, UnreadableError, UsageError
-from sot_tui.caller import identity
-from sot_tui.caller.identity import HandleOwnerKind, UserIdentityFileAndProject
 from sot_tui.comm import names
+from sot_tui.identity import session_identity
+from sot_tui.identity.session_identity import HandleOwnerKind, UserIdentityFileAndProject
 from tests.support.fake_session import FakeSession
 
 if TYPE_CHECKING:
@@ -33,7 +33,7 @@ def session(comm_home: Path) -> FakeSession:
 
 
 def project(session: FakeSession, cwd: Path, said: Path | str = "") -> tuple[str, str]:
-    found = identity.find_project(session.home, {"PWD": str(said)}, str(cwd))
+    found = session_identity.find_project(session.home, {"PWD": str(said)}, str(cwd))
     return found.root, found.repo
 
 
@@ -94,14 +94,14 @@ def test_project_ignores_a_different_folder_claimed_by_the_shell(session: FakeSe
 def test_project_path_that_is_not_utf8_gets_a_text_form(session: FakeSession) -> None:
     odd = os.fsdecode(os.fsencode(session.folder) + b"/odd\xff")
     os.mkdir(odd)
-    found = identity.find_project(session.home, {}, odd)
+    found = session_identity.find_project(session.home, {}, odd)
     assert found.folder == odd
     assert (found.root, found.repo) == (f"{session.folder}/odd\ufffd", "odd\ufffd")
 
 
 def test_project_in_the_root_folder_has_a_name(session: FakeSession) -> None:
     assert project(session, Path("/"))[0] == "/"
-    assert identity.build_project_for_folder("/").repo == "/"
+    assert session_identity.build_project_for_folder("/").repo == "/"
 
 
 # -- the self file ----------------------------------------------------------------------------------------------------
@@ -201,7 +201,9 @@ def test_relative_path_of_a_pinned_self_file_is_under_the_working_folder(session
 
 def test_written_self_file_is_private_and_leaves_no_temp_file(session: FakeSession) -> None:
     session.who_am_i()
-    identity.write_self_file(session.home, str(session.self_file), "h", identity.build_project_for_folder("/p/alpha"))
+    session_identity.write_self_file(
+        session.home, str(session.self_file), "h", session_identity.build_project_for_folder("/p/alpha")
+    )
     assert session.self_file.read_text() == "h\nrepo=alpha\nroot=/p/alpha\n"
     assert stat.S_IMODE(session.self_file.stat().st_mode) == 0o600
     assert os.listdir(session.home.session_identity_files_folder) == [session.self_file.name]
@@ -214,7 +216,9 @@ def test_temp_file_left_by_a_dead_process_does_not_block_the_self_file(
     taken = session.home.procs.next_temp_file_number() + 1
     left = Path(f"{session.self_file}.tmp.{session.home.procs.pid()}.{taken}")
     left.write_text("x")
-    identity.write_self_file(session.home, str(session.self_file), "h", identity.build_project_for_folder("/p/alpha"))
+    session_identity.write_self_file(
+        session.home, str(session.self_file), "h", session_identity.build_project_for_folder("/p/alpha")
+    )
     assert session.self_file.read_text().startswith("h\n")
     assert not left.exists()
 
@@ -230,7 +234,9 @@ def test_only_the_old_self_file_remains_if_a_write_step_fails(session: FakeSessi
     session.write_self_file("old\n").who_am_i()
     home = session.home._replace(disk=Failing())
     with pytest.raises(OSError, match="No space left"):
-        identity.write_self_file(home, str(session.self_file), "h", identity.build_project_for_folder("/p/alpha"))
+        session_identity.write_self_file(
+            home, str(session.self_file), "h", session_identity.build_project_for_folder("/p/alpha")
+        )
     assert session.self_file.read_text() == "old\n"
     assert os.listdir(session.home.session_identity_files_folder) == [session.self_file.name]
 
@@ -243,13 +249,13 @@ def test_handle_binding_is_owner_other_unbound_or_unreadable(session: FakeSessio
         {"h": session.entry(workspace_id="ws-1"), "free": None, "odd": session.entry(workspace_id=7), "x": 3}
     )
     book = session.write_self_file("x\nrepo=alpha\nroot={root}\n").who_am_i().registry_snapshot
-    assert identity.classify_handle_ownership(book, "h", "ws-1") == (HandleOwnerKind.OWNER, "ws-1")
-    assert identity.classify_handle_ownership(book, "h", "ws-2") == (HandleOwnerKind.OTHER, "ws-1")
-    assert identity.classify_handle_ownership(book, "h", "") == (HandleOwnerKind.OTHER, "ws-1")
+    assert session_identity.classify_handle_ownership(book, "h", "ws-1") == (HandleOwnerKind.OWNER, "ws-1")
+    assert session_identity.classify_handle_ownership(book, "h", "ws-2") == (HandleOwnerKind.OTHER, "ws-1")
+    assert session_identity.classify_handle_ownership(book, "h", "") == (HandleOwnerKind.OTHER, "ws-1")
     for handle in ("free", "odd", "x", "nobody"):
-        assert identity.classify_handle_ownership(book, handle, "") == (HandleOwnerKind.UNBOUND, "")
+        assert session_identity.classify_handle_ownership(book, handle, "") == (HandleOwnerKind.UNBOUND, "")
     unread = session.registry("broken").who_am_i().registry_snapshot
-    assert identity.classify_handle_ownership(unread, "h", "ws-1") == (HandleOwnerKind.UNREADABLE, "")
+    assert session_identity.classify_handle_ownership(unread, "h", "ws-1") == (HandleOwnerKind.UNREADABLE, "")
 
 
 def test_handle_held_by_its_own_row_is_kept(session: FakeSession) -> None:
@@ -264,7 +270,7 @@ def test_handle_is_kept_unverified_if_the_registry_is_unreadable(session: FakeSe
     session.write_self_file("h\nrepo=alpha\nroot={root}\n").registry("")
     here = session.who_am_i()
     assert here.name == "h"
-    assert "is unverified; nothing was sent" in (identity.explain_why_cannot_send(here) or "")
+    assert "is unverified; nothing was sent" in (session_identity.explain_why_cannot_send(here) or "")
 
 
 def test_refused_process_creates_nothing(session: FakeSession) -> None:
@@ -277,7 +283,7 @@ def test_identity_stated_by_the_program_overrides_the_variables(session: FakeSes
     session.environ.update(SOT_COMM_SELF_FILE="/nowhere/box-a__ws-1.txt", SOT_WORKSPACE_ID="ws-1")
     pin = UserIdentityFileAndProject(
         f"{session.home.session_identity_files_folder}/operator-my__box.txt",
-        identity.build_project_for_folder(session.home.path),
+        session_identity.build_project_for_folder(session.home.path),
     )
     outcome = session.assert_joins("operator-box-a", pin=pin)
     assert outcome.handle == "operator-box-a"
@@ -299,7 +305,7 @@ def test_missing_working_folder_is_refused(session: FakeSession, monkeypatch: py
     monkeypatch.chdir(gone)
     gone.rmdir()
     with pytest.raises(RefusedError, match="the working folder is gone"):
-        identity.get_working_folder()
+        session_identity.get_working_folder()
 
 
 # -- joining ----------------------------------------------------------------------------------------------------------
@@ -483,8 +489,10 @@ def test_older_self_file_is_trusted_and_left_unchanged_if_the_root_has_a_line_br
 def test_owner_of_a_slot_is_decided_by_its_root_or_else_by_its_repo(
     handle: str, repo: str, root: str, *, another: bool
 ) -> None:
-    slot = identity.SelfFile("/s", "", shared=False, pinned=False, present=True, handle=handle, repo=repo, root=root)
-    assert slot.belongs_to_other_project(identity.Project("/a", "/a", "alpha")) is another
+    slot = session_identity.SelfFile(
+        "/s", "", shared=False, pinned=False, present=True, handle=handle, repo=repo, root=root
+    )
+    assert slot.belongs_to_other_project(session_identity.Project("/a", "/a", "alpha")) is another
 
 
 @pytest.mark.parametrize("named", [True, False])

@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui import cli
-from sot_tui.caller import self_files
-from sot_tui.caller.self_files import SlugProjectMatchKind
+from sot_tui.cli import dispatch
 from sot_tui.comm.home import CommHome
+from sot_tui.identity import self_files
+from sot_tui.identity.self_files import SlugProjectMatchKind
 
 SLOTS = {
     "box__ws-alpha-1.txt": ("alpha", "/w/alpha", SlugProjectMatchKind.AGREES),
@@ -46,20 +46,20 @@ def test_audit_reports_slots_that_name_a_different_project_and_exits_1(
     home: CommHome, capfd: pytest.CaptureFixture[str]
 ) -> None:
     """VRB-06: the audit lists slots that belong to another project and exits with 1."""
-    assert cli.main(["self-audit"]) == 1
+    assert dispatch.main(["self-audit"]) == 1
     shown = capfd.readouterr().out.splitlines()
     wrong = [file for file, (_, _, finding) in SLOTS.items() if finding is SlugProjectMatchKind.DIFFERS]
     assert sorted(line.split("@h-")[1].split()[0] for line in shown[:-1]) == sorted(wrong)
     assert all(line.startswith("DIFFERS") for line in shown[:-1])
     for file in wrong:
         Path(home.session_identity_files_folder, file).unlink()
-    assert cli.main(["self-audit"]) == 0
+    assert dispatch.main(["self-audit"]) == 0
     assert capfd.readouterr().out.count("\n") == 1
 
 
 def test_audit_finds_nothing_and_creates_no_folder_if_nobody_has_joined(
     comm_home: Path, capfd: pytest.CaptureFixture[str]
 ) -> None:
-    assert cli.main(["self-audit"]) == 0
+    assert dispatch.main(["self-audit"]) == 0
     assert capfd.readouterr().err == ""
     assert not comm_home.exists()

@@ -7,8 +7,17 @@ import pytest
 
 from sot_tui.agents import catalog
 from sot_tui.agents.sessions import handle_links
-from sot_tui.caller import identity, join_isolation, joining, scratch, self_files, start, terminal_join, user_check
 from sot_tui.comm import registry
+from sot_tui.identity import (
+    join_isolation,
+    joining,
+    scratch,
+    self_files,
+    session_identity,
+    start,
+    terminal_join,
+    user_check,
+)
 from tests.protocol.unit.caller.joining_session import others, run_by_claude, session
 from tests.support.fake_system import JumpingClock
 
@@ -75,7 +84,7 @@ def lock_registry(session, monkeypatch):
 
 def test_subagent_that_tries_to_send_is_told_not_to_join(session):
     context = session.with_ancestors(["claude"], ["claude"]).who_am_i()
-    assert "do not retry or join" in identity.explain_why_cannot_send(context)
+    assert "do not retry or join" in session_identity.explain_why_cannot_send(context)
 
 
 @pytest.mark.parametrize("case", ["pinned", "subagent"])
@@ -161,7 +170,9 @@ def test_start_hook_retries_a_join_only_for_a_lock_and_only_within_its_deadline(
 
 def test_leave_reports_a_self_file_that_cannot_be_removed(session, monkeypatch):
     session.assert_joins("h")
-    monkeypatch.setattr(identity, "remove_self_file", Mock(side_effect=PermissionError(13, "Permission denied")))
+    monkeypatch.setattr(
+        session_identity, "remove_self_file", Mock(side_effect=PermissionError(13, "Permission denied"))
+    )
     assert "stays: Permission denied" in joining.unregister_session(session.home, session.who_am_i()).message
 
 

@@ -9,8 +9,8 @@ import pytest
 
 from sot_tui.base.clock import SystemClock, format_timestamp
 from sot_tui.base.errors import UsageError
-from sot_tui.caller import routes
-from sot_tui.caller.routes import NO_DAEMON, NO_LOCK_HERE, SendFailure, SendSuccess
+from sot_tui.client import routes
+from sot_tui.client.routes import NO_DAEMON, NO_LOCK_HERE, SendFailure, SendSuccess
 from tests.protocol.golden.tables import rows
 from tests.support.mailbox import MachineWithId, mail_home
 

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.base.disk import Disk
-from sot_tui.caller import scratch
 from sot_tui.comm.home import CommHome
+from sot_tui.identity import scratch
 
 if TYPE_CHECKING:
     from pathlib import Path

@@ -8,7 +8,7 @@ import pytest
 
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.process_proof import UNREADABLE_FIELD
-from sot_tui.caller import identity, join_isolation, self_files, terminal_self_files
+from sot_tui.identity import join_isolation, self_files, session_identity, terminal_self_files
 from tests.protocol.unit.caller.joining_session import others, run_by_claude, session
 
 __all__ = ["others", "session"]
@@ -42,7 +42,7 @@ def test_missing_pinned_self_file_does_not_fall_back_to_the_shared_legacy_file(s
 
 def test_truncated_self_file_names_no_address(session):
     session.write_self_file("h\nrepo=alpha\nro")
-    assert not identity.read_self_file_handle(session.home, str(session.self_file))
+    assert not session_identity.read_self_file_handle(session.home, str(session.self_file))
     assert session.who_am_i().self_file.damaged
 
 

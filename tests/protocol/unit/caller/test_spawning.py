@@ -8,10 +8,11 @@ import pytest
 
 from sot_tui.agents import catalog
 from sot_tui.base import paths
-from sot_tui.caller import first_task, rows, self_files, spawning, start_defaults, user_check
-from sot_tui.caller.handle_owners import AddressOwnerLookup
+from sot_tui.client import client as wire
 from sot_tui.comm import registry
-from sot_tui.wire import client as wire
+from sot_tui.identity import rows, self_files, user_check
+from sot_tui.identity.handle_owners import AddressOwnerLookup
+from sot_tui.spawn import first_task, spawning, start_defaults
 from tests.protocol.unit.caller.mailing_session import session
 
 __all__ = ["session"]

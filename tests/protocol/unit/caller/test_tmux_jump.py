@@ -7,9 +7,9 @@ from unittest.mock import Mock
 
 import pytest
 
+from sot_tui.agents.sessions import tmux_jump
 from sot_tui.agents.sessions.session import Session
 from sot_tui.base import processes, runner
-from sot_tui.caller import tmux_jump
 
 pytestmark = pytest.mark.guard
 

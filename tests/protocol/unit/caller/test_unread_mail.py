@@ -4,9 +4,10 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui.caller import announced_mail, paged_poll
+from sot_tui.cli.shared import paged_poll
 from sot_tui.comm import frames, inbox, unread_cache
 from sot_tui.comm.poll_pages import PollOutputPage
+from sot_tui.identity import announced_mail
 from tests.protocol.unit.caller.mailing_session import session
 from tests.support.mailbox import TS
 

@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from sot_tui.client import bridge
+from sot_tui.client.client import NOT_LISTENING
 from sot_tui.comm.home import CommHome
-from sot_tui.wire import bridge
-from sot_tui.wire.client import NOT_LISTENING
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -10,10 +10,10 @@ import pytest
 
 from sot_tui.base import peers
 from sot_tui.base.errors import RefusedError
+from sot_tui.client import client as wire
 from sot_tui.engine.control_socket import listener, server
 from sot_tui.engine.control_socket.ops.admission import ClientHello, HandshakeValidator
 from sot_tui.engine.control_socket.ops.request import OpReply
-from sot_tui.wire import client as wire
 from tests.protocol.unit.wire.stand_ins import SlowHandler, home
 from tests.support.control_client import ControlClient, hello, request, request_like_script
 from tests.support.in_process_daemon import daemon

@@ -12,15 +12,15 @@ from unittest.mock import Mock
 import pytest
 
 from sot_tui.base import about, paths
+from sot_tui.client import daemon_lock
+from sot_tui.client.daemon_lock import DaemonLockHolder, DaemonLockUnavailable, HeldDaemonLock
 from sot_tui.comm.home import CommHome
-from sot_tui.wire import daemon_lock
-from sot_tui.wire.daemon_lock import DaemonLockHolder, DaemonLockUnavailable, HeldDaemonLock
 from tests.support.fake_system import FRESH_MOUNT, MountedDisk
 
 BUILD = (*about.get_running_build(), about.INSTALLATION)
 
 _HOLDER = (
-    "import os, sys; from sot_tui.wire import daemon_lock; from sot_tui.comm.home import get_current_comm_home; "
+    "import os, sys; from sot_tui.client import daemon_lock; from sot_tui.comm.home import get_current_comm_home; "
     "print(type(daemon_lock.try_acquire_daemon_lock(get_current_comm_home(), os.environ)).__name__, "
     "flush=True); sys.stdin.read()"
 )

@@ -10,10 +10,10 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from sot_tui.client import endpoints
+from sot_tui.client.endpoints import EndpointLookupResult, SshEndpoint, UnixEndpoint
+from sot_tui.client.topology import NoRouteToMachine
 from sot_tui.comm.home import CommHome
-from sot_tui.wire import endpoints
-from sot_tui.wire.endpoints import EndpointLookupResult, SshEndpoint, UnixEndpoint
-from sot_tui.wire.topology import NoRouteToMachine
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

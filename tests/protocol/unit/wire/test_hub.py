@@ -10,10 +10,10 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 
 from sot_tui.base import paths
+from sot_tui.client import client as wire, links
 from sot_tui.engine.mail import hub
 from sot_tui.engine.mail.filer import DeliveryRequest, InboxDeliverer, InboxDeliveryFailure, InboxDeliverySuccess
 from sot_tui.engine.mail.hub_link import HubLink
-from sot_tui.wire import client as wire, links
 from tests.protocol.unit.wire.stand_ins import SlowHandler, home
 from tests.support.control_client import DEADLINE_S
 from tests.support.scripted_daemon import line

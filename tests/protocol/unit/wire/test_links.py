@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from sot_tui.wire import links
-from sot_tui.wire.endpoints import SshEndpoint
-from sot_tui.wire.topology import MachineConfig, MachineTopology, NoRouteToMachine
+from sot_tui.client import links
+from sot_tui.client.endpoints import SshEndpoint
+from sot_tui.client.topology import MachineConfig, MachineTopology, NoRouteToMachine
 
 BOXES = MachineTopology(
     "hub",

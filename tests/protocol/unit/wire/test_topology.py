@@ -9,8 +9,8 @@ import pytest
 
 from sot_tui.base.config import MAX_FILE_BYTES
 from sot_tui.base.errors import RefusedError
-from sot_tui.wire import topology
-from sot_tui.wire.topology import MachineConfig, MachineTopology, NoRouteToMachine
+from sot_tui.client import topology
+from sot_tui.client.topology import MachineConfig, MachineTopology, NoRouteToMachine
 
 GOOD = """\ufeff# the boxes
 hub = "atlas"

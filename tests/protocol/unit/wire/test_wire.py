@@ -14,10 +14,10 @@ import pytest
 from sot_tui.base import processes
 from sot_tui.base.clock import SystemClock
 from sot_tui.base.errors import UsageError
+from sot_tui.client import client as wire
+from sot_tui.client.client import NOT_LISTENING, ClientIdentity, DaemonResponse, NoResponse
+from sot_tui.client.endpoints import SshEndpoint
 from sot_tui.engine.control_socket import listener
-from sot_tui.wire import client as wire
-from sot_tui.wire.client import NOT_LISTENING, ClientIdentity, DaemonResponse, NoResponse
-from sot_tui.wire.endpoints import SshEndpoint
 from tests.protocol.unit.wire.stand_ins import home
 from tests.support.fake_system import JumpingClock
 from tests.support.programs import build_shebang

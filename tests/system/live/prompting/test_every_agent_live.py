@@ -7,9 +7,9 @@ from tempfile import TemporaryDirectory
 
 import pytest
 
+from sot_tui.git.working_copy import question
+from sot_tui.git.working_copy.values import ProjectRecipe
 from sot_tui.wake.prompt import WAKE_LINE
-from sot_tui.work.working_copy import question
-from sot_tui.work.working_copy.values import ProjectRecipe
 from tests.planned.night import Night, git
 from tests.support.polling import until
 from tests.system.live.agent_setup import CALLS, call_tool

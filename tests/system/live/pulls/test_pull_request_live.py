@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui.pulls.values import GitHubRepository
-from sot_tui.work import gh
-from sot_tui.work.pulls import query
+from sot_tui.git import gh
+from sot_tui.git.pulls import query
+from sot_tui.git.pulls.values import GitHubRepository
 from tests.pulls.local_github import HOST, NAME, PROJECT, USER, git, github, job_log, let_a_minute_pass
 from tests.support.machine import AgentInRow
 from tests.support.polling import until

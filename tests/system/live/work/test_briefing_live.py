@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from sot_tui.engine.planned import resting
-from sot_tui.work.working_copy import question
-from sot_tui.work.working_copy.values import ProjectRecipe
+from sot_tui.git.working_copy import question
+from sot_tui.git.working_copy.values import ProjectRecipe
 from tests.support.polling import until
 from tests.support.programs import IS_INSTALLED_IN_TEMPORARY_FOLDER, QUOTED_PYTHON
 from tests.system.live.agent_setup import call_tool

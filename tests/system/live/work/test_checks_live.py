@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 from sot_tui.base import paths
-from sot_tui.work.working_copy import question
-from sot_tui.work.working_copy.values import ProjectRecipe
+from sot_tui.git.working_copy import question
+from sot_tui.git.working_copy.values import ProjectRecipe
 from tests.checks.workshop import request_tries, wait_for_check
 from tests.support.polling import until
 from tests.system.live.prompted_agent import PromptedAgent

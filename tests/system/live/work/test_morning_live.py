@@ -5,8 +5,8 @@ import time
 
 import pytest
 
-from sot_tui.work.working_copy import question
-from sot_tui.work.working_copy.values import ProjectRecipe
+from sot_tui.git.working_copy import question
+from sot_tui.git.working_copy.values import ProjectRecipe
 from tests.merges import queue_driver
 from tests.planned.night import Night, git
 from tests.support.polling import until

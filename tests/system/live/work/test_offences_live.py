@@ -2,8 +2,8 @@
 
 import pytest
 
-from sot_tui.work.working_copy import question
-from sot_tui.work.working_copy.values import ProjectRecipe
+from sot_tui.git.working_copy import question
+from sot_tui.git.working_copy.values import ProjectRecipe
 from tests.confinement.offences import PORT, Belongings
 from tests.planned.night import git
 from tests.support.polling import until

@@ -13,8 +13,8 @@ from functools import partial
 
 import pytest
 
-from sot_tui.work.working_copy import question
-from sot_tui.work.working_copy.values import ProjectRecipe
+from sot_tui.git.working_copy import question
+from sot_tui.git.working_copy.values import ProjectRecipe
 from tests.planned.night import Night, git
 from tests.support.polling import until
 from tests.support.programs import IS_INSTALLED_IN_TEMPORARY_FOLDER, QUOTED_PYTHON, require_program

@@ -4,8 +4,8 @@ import json
 
 import pytest
 
-from sot_tui.work.working_copy import question
-from sot_tui.work.working_copy.values import ProjectRecipe
+from sot_tui.git.working_copy import question
+from sot_tui.git.working_copy.values import ProjectRecipe
 from tests.planned.night import Night, git
 from tests.support.polling import until
 from tests.system.live.fake_api import ToolCall

@@ -9,14 +9,14 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.base.disk import Disk
-from sot_tui.caller import identity, scratch
+from sot_tui.client import daemon_lock
 from sot_tui.comm import frames, inbox, inbox_pages, registry
 from sot_tui.comm.inbox import InboxReadFailed, MessagesAppended, UnreadCount, UnreadMessageBatch
 from sot_tui.fleet import snoozes
 from sot_tui.fleet.values.attention import AgentStateWhenSnoozed
 from sot_tui.hooks import settings as hook_settings, turn_report
+from sot_tui.identity import scratch, session_identity
 from sot_tui.setup import scripts
-from sot_tui.wire import daemon_lock
 from tests.support.fake_system import MountedDisk
 from tests.support.mailbox import TS, mail_home
 from tests.support.process_resources import list_open_files_below
@@ -97,8 +97,8 @@ def engine(home: CommHome) -> None:
 
 def slot(home: CommHome) -> None:
     path = f"{home.session_identity_files_folder}/x.txt"
-    identity.write_self_file(home, path, "h", identity.build_project_for_folder("/p"))
-    assert identity.read_self_file_handle(home, path) == "h"
+    session_identity.write_self_file(home, path, "h", session_identity.build_project_for_folder("/p"))
+    assert session_identity.read_self_file_handle(home, path) == "h"
 
 
 def settings(home: CommHome) -> None:

@@ -4,13 +4,13 @@ import json
 
 import pytest
 
-from sot_tui.base.git.check import WorkCheck
 from sot_tui.base.json_values import JsonDecodingError, decode_value, encode_command, encode_value
 from sot_tui.engine.client import CommandOutcome, GetResumeCommand, ResumeCommandLine
 from sot_tui.fleet.reading.fleet_deltas import apply_fleet_delta, compute_fleet_delta
 from sot_tui.fleet.values.attention import Absence
 from sot_tui.fleet.values.engine import EngineRole
 from sot_tui.fleet.values.fleet import Fleet
+from sot_tui.git.checks.check import WorkCheck
 
 
 @pytest.mark.parametrize(

@@ -11,7 +11,6 @@ import pytest
 
 from sot_tui.base.clock import SystemClock
 from sot_tui.base.errors import RefusedError
-from sot_tui.caller import identity
 from sot_tui.comm import registry_lock
 from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.engine.client import ANOTHER_WRITER, LockRecoveryStatus
@@ -26,6 +25,7 @@ from sot_tui.engine.service_supervisor import (
     ServiceSupervisor,
     align_delay_with_other_pollers,
 )
+from sot_tui.identity import session_identity
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -259,7 +259,7 @@ def test_operator_stays_the_same_if_the_home_is_moved_or_reached_by_another_path
         home = CommHome(str(path))
         person = operator.get_user_identity(home, environ, "")
         assert operator.register_user_address(home, environ, person) == "operator-box"
-        return identity.explain_why_cannot_send(operator.verify_user_address(home, environ, person))
+        return session_identity.explain_why_cannot_send(operator.verify_user_address(home, environ, person))
 
     comm_home.parent.mkdir(exist_ok=True)
     assert sender(comm_home) is None

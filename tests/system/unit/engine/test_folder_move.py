@@ -8,13 +8,13 @@ import pytest
 
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
-from sot_tui.caller import identity, self_files
+from sot_tui.client import daemon_lock
 from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.engine.daemon.moving import rewrite_paths_after_folder_move
 from sot_tui.engine.terminals.row import Row
 from sot_tui.engine.terminals.store import TerminalRecordStore
 from sot_tui.fleet import former_names
-from sot_tui.wire import daemon_lock
+from sot_tui.identity import self_files, session_identity
 
 pytestmark = pytest.mark.guard
 
@@ -57,7 +57,7 @@ def test_recorded_move_leaves_the_paths_of_other_folders_and_machines(home, tmp_
     registry.write_text(json.dumps({**json.loads(registry.read_text()), "agents": entries}))
     files = [f"{home.session_identity_files_folder}/{host}__{name}.txt" for name, (host, _) in places.items()]
     for file, (name, (_, root)) in zip(files, places.items(), strict=True):
-        identity.write_self_file(home, file, name, identity.build_project_for_folder(root))
+        session_identity.write_self_file(home, file, name, session_identity.build_project_for_folder(root))
     self_files.record_owning_project(home, os.environ, "mine", f"{old}/shop")
     store.save(Row("ws-1", "shop", "shop", f"{old}/shop", 1))
 

@@ -16,7 +16,7 @@ import pytest
 from sot_tui.base import about, paths
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError
-from sot_tui.caller import ancestry
+from sot_tui.client import daemon_lock
 from sot_tui.comm.home import CommHome
 from sot_tui.engine import fleet_events
 from sot_tui.engine.client import (
@@ -39,7 +39,7 @@ from sot_tui.engine.window.host_or_client import RACE_SECS, RECONNECT_SECS
 from sot_tui.fleet.values.engine import EngineRole
 from sot_tui.fleet.values.fleet import Fleet
 from sot_tui.fleet.values.terminals import RowSnapshot
-from sot_tui.wire import daemon_lock
+from sot_tui.identity import ancestry
 from tests.support.polling import eventually
 from tests.support.screens.real_engine import DEADLINE_SECS, entry, put_entries
 from tests.system.unit.engine.test_clients import DONE, engine_at, environ

@@ -128,7 +128,7 @@ async def test_second_engine_is_read_only_and_takes_over_when_the_host_ends(comm
 async def test_engine_takes_over_from_a_killed_host(comm_home: Path) -> None:
     home = put_entries(comm_home, anna=DONE)
     words = (
-        "import os, sys; from sot_tui.wire import daemon_lock; from sot_tui.comm.home import get_current_comm_home; "
+        "import os, sys; from sot_tui.client import daemon_lock; from sot_tui.comm.home import get_current_comm_home; "
         "print(type(daemon_lock.try_acquire_daemon_lock(get_current_comm_home(), os.environ)).__name__, flush=True); "
         "sys.stdin.read()"
     )

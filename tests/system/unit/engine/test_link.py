@@ -15,11 +15,11 @@ from typing import TYPE_CHECKING, Any, Self
 
 import pytest
 
+from sot_tui.client.links import LinkStatus
 from sot_tui.comm import inbox_lock
 from sot_tui.comm.inbox_lock import HeldInboxLock, LockMode
 from sot_tui.engine.mail import hub_link
 from sot_tui.engine.mail.hub_link import HubLink
-from sot_tui.wire.links import LinkStatus
 from tests.protocol.contract.test_daemon_sentences import boxes, home_at, live
 from tests.support.control_client import request_like_script
 from tests.support.fake_system import STALE_MOUNT, MountedDisk
@@ -156,7 +156,7 @@ def put_in_the_place_of_ssh(folder: Path, monkeypatch: pytest.MonkeyPatch) -> No
     (folder / "ssh").chmod(0o700)
     monkeypatch.setenv("PATH", f"{folder}:{os.environ['PATH']}")
     monkeypatch.setenv("SAID", str(folder / "said"))
-    monkeypatch.setattr("sot_tui.wire.links.FIRST_PAUSE_SECS", 0.01)
+    monkeypatch.setattr("sot_tui.client.links.FIRST_PAUSE_SECS", 0.01)
 
 
 @pytest.fixture

@@ -11,7 +11,7 @@ import pytest
 
 from sot_tui.agents.report import BLOCKED, REPORT, StatusReport
 from sot_tui.base import json_values, paths, peers, processes
-from sot_tui.caller import ancestry, start_defaults, user_check
+from sot_tui.client import client as wire
 from sot_tui.engine import event_log
 from sot_tui.engine.client import CommandOutcome, EventTopic, SendPrompt
 from sot_tui.engine.control_socket.ops import command_receipts, terminal_relay, window_ops
@@ -24,7 +24,8 @@ from sot_tui.fleet.values.engine import ServiceFailure
 from sot_tui.fleet.values.fleet import Fleet
 from sot_tui.fleet.values.registry import RegistryEntry
 from sot_tui.fleet.values.terminals import RowSnapshot
-from sot_tui.wire import client as wire
+from sot_tui.identity import ancestry, user_check
+from sot_tui.spawn import start_defaults
 from tests.support.control_client import ControlClient, request_like_script
 from tests.support.fake_row_supervisor import FakeRowSupervisor
 from tests.support.in_process_daemon import FakeEngine, daemon

@@ -6,13 +6,13 @@ import os
 import pytest
 
 from sot_tui.base.clock import SystemClock
+from sot_tui.client import daemon_lock
 from sot_tui.comm.home import CommHome
 from sot_tui.engine import service_supervisor
 from sot_tui.engine.daemon import foreground, hand_over
 from sot_tui.engine.daemon.hosting import EngineWriteLock
 from sot_tui.engine.service import Engine
 from sot_tui.engine.window import connection, host_or_client
-from sot_tui.wire import daemon_lock
 from tests.support.mailbox import mail_home
 from tests.support.polling import eventually
 from tests.system.unit.engine.test_host_or_client import connect

@@ -12,8 +12,8 @@ from sot_tui.engine.core import EngineCore
 from sot_tui.engine.daemon import restart
 from sot_tui.engine.limits.successors import HandOverService
 from sot_tui.fleet.values.fleet import Fleet
-from sot_tui.work.reviews.store import ReviewStore
-from sot_tui.work.reviews.values import ReviewComment
+from sot_tui.git.reviews.store import ReviewStore
+from sot_tui.git.reviews.values import ReviewComment
 
 
 async def test_remote_command_with_a_repeated_id_does_not_run_again():

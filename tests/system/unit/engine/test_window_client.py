@@ -7,8 +7,8 @@ import json
 
 import pytest
 
+from sot_tui.client.machines.status import MachineUnreachable
 from sot_tui.engine.window.window_client import RequestNotSent, WindowClient
-from sot_tui.wire.machines.status import MachineUnreachable
 
 
 class ScriptedChannel(WindowClient):

@@ -15,7 +15,6 @@ import pytest
 
 from sot_tui.base import json_values
 from sot_tui.base.process_proof import SystemProcessInfo
-from sot_tui.caller import ancestry
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.client import (
     COMMANDS,
@@ -44,6 +43,7 @@ from sot_tui.engine.service import Engine
 from sot_tui.fleet import as_json
 from sot_tui.fleet.values.engine import EngineRole
 from sot_tui.fleet.values.registry import RegistryEntry
+from sot_tui.identity import ancestry
 from tests.support.control_client import DEADLINE_S, ControlClient, hello, request, request_like_script
 from tests.support.in_process_daemon import InProcessDaemon, daemon
 from tests.support.mailbox import mail_home

@@ -30,8 +30,8 @@ from sot_tui.engine.terminals import launch, new_row, start_checks
 from sot_tui.engine.terminals.capsule import systemd_scope
 from sot_tui.engine.terminals.environment.agent_shell import AgentShell
 from sot_tui.engine.terminals.row import NewTerminalSpec, Row, TerminalPhase
-from sot_tui.work.shell.agent_call import AgentCall
-from sot_tui.work.shell.variables import ShellVariables
+from sot_tui.git.shell.agent_call import AgentCall
+from sot_tui.git.shell.variables import ShellVariables
 from tests.support.fake_system import JumpingClock
 from tests.terminals.unit.rows.test_row_arguments import HERE, HOME, ID, TRANSCRIPTS, line, row_of, write
 

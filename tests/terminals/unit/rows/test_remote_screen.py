@@ -4,10 +4,10 @@ from types import SimpleNamespace
 
 import pytest
 
+from sot_tui.client import client as wire
+from sot_tui.client.topology import NoRouteToMachine
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.terminals import remote_screens
-from sot_tui.wire import client as wire
-from sot_tui.wire.topology import NoRouteToMachine
 
 pytestmark = pytest.mark.guard
 

@@ -16,13 +16,13 @@ import pytest
 from sot_tui.agents import arguments, catalog, conversations, permission_modes, unreported_conversations
 from sot_tui.base import paths
 from sot_tui.base.errors import SotError
-from sot_tui.caller import start_defaults
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.terminals import launch
 from sot_tui.engine.terminals.environment import agent_environment
 from sot_tui.engine.terminals.environment.agent_shell import AgentShell
 from sot_tui.engine.terminals.row import Row
-from sot_tui.work import new_worktree
+from sot_tui.git import new_worktree
+from sot_tui.spawn import start_defaults
 from tests.reviews.repos import repository
 
 HERE = agent_environment.EngineLocations("/h/.sot-comm", "box", "", "/opt/sot/bin")

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui.engine.terminals.recordings import screen_verb
+from sot_tui.cli.commands.recordings import screen as screen_verb
 from sot_tui.wake import choices, dialog
 from sot_tui.wake.choices import OptionSelectionMethod
 from sot_tui.wake.terminal import TerminalEmulator

@@ -13,8 +13,8 @@ from typing import Any
 
 import pytest
 
-from sot_tui import cli
-from sot_tui.engine.terminals.recordings import screen_verb
+from sot_tui.cli import dispatch
+from sot_tui.cli.commands.recordings import screen
 from sot_tui.wake.policy import WakeAction
 from sot_tui.wake.prompt import InputBoxAvailability
 from sot_tui.wake.replay import RecordingPlayer, ReplaySnapshot
@@ -30,7 +30,7 @@ each = pytest.mark.parametrize("entry", INDEX, ids=lambda entry: str(entry["file
 @lru_cache(maxsize=1)
 def _looks(file: str) -> tuple[tuple[bool, ReplaySnapshot], ...]:
     """Return every look at a recording, and whether an event stood at that moment."""
-    columns, lines, events = screen_verb.read_recording(str(FOLDER / file))
+    columns, lines, events = screen.read_recording(str(FOLDER / file))
     replay = RecordingPlayer(columns, lines)
     found = []
     for event, following in zip(events, [*events[1:], events[-1]], strict=True):
@@ -43,7 +43,7 @@ def _looks(file: str) -> tuple[tuple[bool, ReplaySnapshot], ...]:
 
 def _last_before(entry: dict[str, Any], at: float) -> float:
     """Return when the last key, the last end of work, or the last dialog before a moment was."""
-    _, _, events = screen_verb.read_recording(str(FOLDER / entry["file"]))
+    _, _, events = screen.read_recording(str(FOLDER / entry["file"]))
     keys = [moment for moment, kind, _ in events if kind == "i" and moment < at]
     ends = [end for _, end in entry["working"] if end < at]
     dialogs = [look.at for _, look in _looks(entry["file"]) if look.waiting and look.at < at]
@@ -85,9 +85,9 @@ def _ends_as_the_index_says(entry: dict[str, Any]) -> None:
 @each
 @pytest.mark.slow
 def test_prompt_and_dialog_at_a_checkpoint_match_the_index(entry: dict[str, Any]) -> None:
-    columns, lines, events = screen_verb.read_recording(str(FOLDER / entry["file"]))
+    columns, lines, events = screen.read_recording(str(FOLDER / entry["file"]))
     for point in entry.get("checkpoints", []):
-        _hold(screen_verb.replay_recording_until(columns, lines, events, point["at"]), point["verdict"])
+        _hold(screen.replay_recording_until(columns, lines, events, point["at"]), point["verdict"])
 
 
 def _never_acts_in_a_turn(entry: dict[str, Any]) -> None:
@@ -135,7 +135,7 @@ def test_screen_with_every_prints_one_line_for_each_event_and_one_for_the_end(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
     path = FOLDER / "claude-2.1.332-free-after-turn-80x24.cast"
-    assert cli.main(["screen", str(path), "--every"]) == 0
+    assert dispatch.main(["screen", str(path), "--every"]) == 0
     told = [json.loads(line) for line in capsys.readouterr().out.splitlines()]
     events = path.read_text(encoding="utf-8").splitlines()[1:]
     assert len(told) == len(events) + 1
@@ -145,7 +145,7 @@ def test_screen_with_every_prints_one_line_for_each_event_and_one_for_the_end(
 
 def test_screen_stops_the_clock_at_the_requested_moment(capsys: pytest.CaptureFixture[str]) -> None:
     path = FOLDER / "claude-2.1.332-status-all-in-one-120x40.cast"
-    assert cli.main(["screen", str(path), "--json", "--at", "21.86"]) == 0
+    assert dispatch.main(["screen", str(path), "--json", "--at", "21.86"]) == 0
     told = json.loads(capsys.readouterr().out)
     assert (told["at"], told["dialog"], told["dialog_line"], told["wake"]) == (
         21.86,
@@ -162,12 +162,12 @@ def test_screen_stops_the_clock_at_the_requested_moment(capsys: pytest.CaptureFi
 def test_screen_prints_a_sentence_and_no_traceback_if_misused_or_without_a_recording(
     words: list[str], code: int, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    assert cli.main(["screen", *words]) == code
+    assert dispatch.main(["screen", *words]) == code
     assert "Traceback" not in capsys.readouterr().err
 
 
 def test_screen_says_that_a_file_is_not_a_recording(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
     path = tmp_path / "x.cast"
     path.write_text('{"width": 80, "height": 24}\n{"no": "event"}\n')
-    assert cli.main(["screen", str(path)]) == 1
+    assert dispatch.main(["screen", str(path)]) == 1
     assert "is no recording" in capfd.readouterr().err

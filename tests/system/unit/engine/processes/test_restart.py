@@ -9,10 +9,10 @@ import pytest
 
 from sot_tui.base import about, paths
 from sot_tui.base.errors import RefusedError
+from sot_tui.client.daemon_lock import DaemonLockHolder
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.daemon import restart
 from sot_tui.setup import services
-from sot_tui.wire.daemon_lock import DaemonLockHolder
 from tests.support.fake_system import JumpingClock
 
 pytestmark = pytest.mark.guard

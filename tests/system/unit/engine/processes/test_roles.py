@@ -9,7 +9,8 @@ from types import SimpleNamespace
 import pytest
 
 from sot_tui.base import about, machine_name, paths, processes
-from sot_tui.caller import user_check
+from sot_tui.client import daemon_lock, versions
+from sot_tui.client.daemon_lock import DaemonLockHolder
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.client import DeleteDraft, SendPrompt
 from sot_tui.engine.core import EngineCore
@@ -17,8 +18,7 @@ from sot_tui.engine.daemon import foreground, hosting
 from sot_tui.engine.window import connection, host_or_client, socket_client
 from sot_tui.fleet.values.engine import EngineRole
 from sot_tui.fleet.values.fleet import Fleet
-from sot_tui.wire import daemon_lock, versions
-from sot_tui.wire.daemon_lock import DaemonLockHolder
+from sot_tui.identity import user_check
 from tests.support.fake_session import MachineWithAncestors
 from tests.support.fake_system import JumpingClock, MountedDisk
 from tests.support.in_process_daemon import FakeEngine, daemon as serve

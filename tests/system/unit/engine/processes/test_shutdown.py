@@ -11,6 +11,7 @@ from types import SimpleNamespace
 import pytest
 
 from sot_tui.base import paths
+from sot_tui.client import client as wire, daemon_lock
 from sot_tui.engine import core as core_module
 from sot_tui.engine.control_socket.ops.connection import PeerConnection
 from sot_tui.engine.daemon import restart
@@ -20,7 +21,6 @@ from sot_tui.engine.service import Engine
 from sot_tui.engine.window import host_or_client
 from sot_tui.engine.window.connection import EngineConnection
 from sot_tui.fleet.values.fleet import Fleet
-from sot_tui.wire import client as wire, daemon_lock
 from tests.support.control_client import ControlClient, hello, request
 from tests.support.mailbox import mail_home
 

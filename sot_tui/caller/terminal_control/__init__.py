@@ -1,1 +1,0 @@
-"""The commands that stop and probe agent terminals through the daemon. `caller/spawning.py` starts them."""

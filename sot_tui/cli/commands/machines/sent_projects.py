@@ -1,0 +1,61 @@
+"""What the commands ask before they send a project to a server: its folder, its secrets, and a diverged branch."""
+
+from __future__ import annotations
+
+from functools import partial
+
+from sot_tui.base.errors import RefusedError
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.text import sanitize_line
+from sot_tui.cli.commands.machines.remote_agents import explain_why_caller_is_not_user
+from sot_tui.cli.shared.console import print_result, print_stderr
+from sot_tui.cli.shared.planned.question import ask
+from sot_tui.servers import proposing, secrets, sending
+from sot_tui.servers.connection import Server
+from sot_tui.servers.values import Secrets
+
+if TYPE_CHECKING:
+    from sot_tui.comm.home import CommHome
+    from sot_tui.servers.links import Link
+
+
+def open_server(home: CommHome, machine: str) -> Server:
+    return Server(home, machine, partial(explain_why_caller_is_not_user, home))
+
+
+def prepare_copy(server: Server, folder: str, *, may_ask: bool) -> Link:
+    """Create the copy of the project that `folder` is in, unless it has one. Raises SotError or OSError.
+
+    Secrets are offered only to a user who can answer, and not again once they are declined.
+    """
+    branch = sending.find_branch(folder)
+    proposal = proposing.propose_copy(server, branch)
+    if not proposal.is_ready:
+        print_result(sanitize_line(f"Send {branch.project} to {server.name}:{proposal.folder}"))
+        for label, text in proposal.describe():
+            print_result(sanitize_line(f"  {label:<10} {text}"))
+        if may_ask and not ask("Go ahead?"):
+            raise RefusedError("nothing was sent")
+        proposing.create_copy(server, branch, proposal.folder)
+    link = sending.require_link(folder, server.name)
+    if proposal.has_diverged:
+        send_targets(server, link, branch.name, may_ask=may_ask)
+        link = sending.require_link(folder, server.name)
+    if may_ask and any(proposal.secrets) and not proposal.has_offered_secrets:
+        is_agreed = ask(sanitize_line(f"Also send {proposal.secrets.describe()} to {server.name}?", 4000))
+        if message := secrets.send_secrets(server, link, proposal.secrets if is_agreed else Secrets()):
+            print_result(sanitize_line(message, 4000))
+    return link
+
+
+def send_targets(server: Server, link: Link, branch: str, *, may_ask: bool) -> None:
+    """Send `branch`, or those on which the copy's tasks will land. If one has diverged, offer the way on."""
+    try:
+        sending.send_targets(server, link, branch)
+    except sending.DivergedError as error:
+        if not may_ask:
+            raise RefusedError(f"{error.message}. In a terminal and without --yes, this offers a way on") from error
+        print_stderr(f"{error.message}.")
+        if not ask(f"{error.way_on}?"):
+            raise RefusedError("nothing was sent") from error
+        sending.send_targets(server, link, branch, sets_own_work_aside=True)

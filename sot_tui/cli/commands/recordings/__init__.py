@@ -1,0 +1,1 @@
+"""The commands that record a terminal, and that replay a recording."""

@@ -1,0 +1,409 @@
+"""The `sot-tui` entry point: runs a subcommand, or opens the dashboard if none is given.
+
+Imports are deferred, because every hook of every session starts a subcommand and pays for them. An uncaught error
+becomes a one-line message and an exit code, never a traceback.
+"""
+
+from __future__ import annotations
+
+import gc
+import os
+import sys
+from contextlib import nullcontext, suppress
+from types import ModuleType  # noqa: TC003  (`contextlib` has loaded it already)
+
+VERBS = {
+    "join": "register this session so it can send and receive messages",
+    "send": "send a message to one agent, or to all",
+    "prompt": "give an agent a prompt, or queue it",
+    "poll": "show new messages and mark them as read",
+    "list": "list the agents and what they are doing",
+    "explain": "show the evidence for an agent's status",
+    "changes": "show an agent's branch and changed files",
+    "plan": "run a list of tasks, each in a worktree of its own",
+    "show": "read a task's result, or an agent's last answer",
+    "accept": "accept a task's work as you have seen it",
+    "reject": "reject a task's work; nothing is deleted",
+    "review": "have another agent review an agent's changes",
+    "needs": "list the requests that are waiting for you",
+    "ask": "ask an agent or the user a question",
+    "answer": "answer a request or a question",
+    "wait": "wait for an answer, or until an agent is done",
+    "away": "turn away mode on or off",
+    "find": "search all past conversations",
+    "finished": "list the work finished today and this week",
+    "status": "report what this session is doing",
+    "leave": "unregister this session, or one that no longer exists",
+    "relay": "send a message through the machine that links the others",
+    "spawn": "start an agent in a project",
+    "despawn": "end an agent and take it off the list (undoes spawn)",
+    "probe": "start a shell in a folder of its own, for experiments",
+    "session-start": "join at the start of a session",
+    "setup": "set up the agents in your other terminals",
+    "hook": "handle an agent's event (agents run this themselves)",
+    "prompt-channel": "carry prompts to Claude Code (its plugin runs this)",
+    "hooks": "install, check or remove the agents' hooks",
+    "context": "show this session's name, project and files",
+    "self-audit": "find sessions registered under the wrong project",
+    "lock-clear": "unlock the address book (the list of agents) after a crash",
+    "merge": "merge an agent's branch, and clean up",
+    "worktree-new": "create a git worktree and start an agent in it",
+    "worktree-clean": "remove worktrees that have been merged",
+    "worktree-status": "show each worktree's changes and agent",
+    "worktree-sync": "remind agents whose worktree is behind, or merge",
+    "install": "install the shell scripts for messages",
+    "machine": "add, list or remove the other machines in the list",
+    "service": "start the background service at login",
+    "notify": "send a push notification for an agent's event",
+    "notifyd": "run the push notifier on its own",
+    "session-metadata": "print the title of a session's notifications",
+    "doctor": "check your setup and suggest fixes",
+    "info": "show all paths and settings",
+    "web": "serve the dashboard to a browser on this machine",
+    "screen": "replay a recording and show the status detected in it",
+    "record": "record the terminal of an agent or a program",
+    "completion": "print the Tab completion script for bash, zsh or fish",
+    "man": "show the manual",
+}
+"""Each subcommand and its summary. Its module is in `cli/commands/`, unless listed in `EXTERNAL_MODULES`."""
+_SUBPACKAGES = {
+    "ask": "questions",
+    "wait": "questions",
+    "plan": "tasks",
+    "accept": "tasks",
+    "reject": "tasks",
+    "changes": "worktree",
+    "merge": "worktree",
+    "review": "worktree",
+    "find": "history",
+    "finished": "history",
+    "setup": "setup",
+    "install": "setup",
+    "machine": "machines",
+}
+"""The subpackage of `verbs` for subcommands whose name does not include it."""
+EXTERNAL_MODULES = {
+    "screen": "sot_tui.cli.commands.recordings.screen",
+    "record": "sot_tui.cli.commands.recordings.record",
+    "show": "sot_tui.cli.commands.tasks.show",
+    "web": "sot_tui.web.server",
+    "completion": "sot_tui.cli.manual.completion",
+    "man": "sot_tui.cli.manual.man",
+}
+"""Subcommands that no hook runs. They are outside `cli/commands/` because they need imports forbidden there."""
+_GUESSES = {
+    ("start", "new", "run", "create", "add", "launch"): "'spawn' for one agent, or 'plan' for a list",
+    ("stop", "kill", "end", "rm", "remove", "delete", "cancel", "close"): (
+        "'despawn' for an agent, or 'sotd stop' for the background service"
+    ),
+    ("restart",): "'sotd restart' for the background service",
+    ("ls", "ps", "agents", "tasks"): "'list'",
+    ("view", "read", "cat", "log", "logs", "diff", "result", "output"): "'show'",
+    ("approve",): "'accept' for a task's work, or 'answer' for a request",
+    ("deny", "decline", "discard"): "'reject' for a task's work, or 'answer' for a request",
+    ("land", "commit", "push", "pr"): "'merge'",
+    ("reply", "tell", "say", "continue", "resume", "interrupt"): "'prompt'",
+    ("attach", "open", "dashboard", "ui", "tui"): "sot-tui alone, which opens the dashboard",
+    ("undo", "revert"): "--undo after 'accept', 'reject' or 'merge'",
+    ("search", "history"): "'find'",
+    ("init", "config"): "'setup'",
+}
+"""What other programs call our commands, with what to suggest."""
+_AGENT_VARIABLES = ("CODEX_THREAD_ID", "CLAUDECODE", "SOT_TUI_SANDBOX")
+"""One of these is set if an agent that may have a sandbox runs the command."""
+_SCRIPT_VARIABLE = "SOT_TUI_SCRIPT"
+"""Set by the `comm-*.sh` scripts."""
+
+NEVER_UPGRADE = {"hook", "notify", "notifyd", "prompt-channel", "session-start", "session-metadata", "status"}
+NEVER_UPGRADE |= {"completion", "man", "doctor", "info", "service", "screen"}
+"""Subcommands that neither upgrade nor wait for a daemon: those that hooks and shells run, or that only inspect."""
+
+READ_ONLY = "--readonly"
+"""The option that opens a read-only dashboard."""
+ON_MACHINE = "--on"
+"""The option that runs the dashboard or a subcommand against one other machine."""
+INTERRUPTED = 130
+"""The conventional shell exit code after Ctrl-C."""
+PIPE_CLOSED = 141
+"""The conventional shell exit code for a broken pipe."""
+
+_NO_WINDOWS = "sot-tui: Windows is not supported; it runs on Linux and macOS, and in WSL on this machine"
+"""Windows lacks what sot-tui relies on: flock, POSIX hard link semantics and a readable process tree."""
+
+
+def main(argv: list[str] | None = None) -> int:
+    """Run the command line `argv` and return its exit code.
+
+    If `argv` is None, `sys.argv` is used, and a subcommand never returns: it flushes its output and calls `os._exit`.
+    That skips the interpreter's shutdown, which would take a fifth of the run time. Garbage collection is also disabled
+    then, to save time.
+    """
+    if argv is not None:
+        return _run_command_and_report_errors(argv)
+    implied = _subcommand_from_program_name(sys.argv[0])
+    args = [*implied, *sys.argv[1:]]
+    _, command = _split_machine_option(args)
+    if command in ([], [READ_ONLY]):
+        return _run_dashboard_and_report_errors(args)  # it is long-running, and stops its own threads
+    gc.disable()
+    is_script = bool(os.environ.pop(_SCRIPT_VARIABLE, "") or implied)
+    if command[0] in VERBS and not is_script:
+        from sot_tui.cli.shared.console import set_typed_command
+
+        set_typed_command(command[0])
+    code = _run_command_and_report_errors(args)
+    for stream in (sys.stdout, sys.stderr):
+        with suppress(AttributeError, OSError, ValueError):  # closed or missing
+            stream.flush()
+    os._exit(code)
+
+
+def _run_dashboard_and_report_errors(args: list[str]) -> int:
+    try:
+        return _run_command_and_report_errors(args)
+    finally:
+        if os.name != "nt":
+            from sot_tui.setup import raw_terminal
+
+            raw_terminal.restore()  # after a restart with a new build that has failed
+
+
+def _subcommand_from_program_name(program: str) -> list[str]:
+    """Return the subcommand implied by the executable's name, such as `["poll"]` for `comm-poll.sh`."""
+    if not os.path.basename(program).startswith("comm-"):
+        return []
+    from sot_tui.setup.scripts import subcommand_for_script
+
+    verb = subcommand_for_script(program)
+    return [verb] if verb else []
+
+
+def _run_command_and_report_errors(argv: list[str]) -> int:
+    """Run the command, and turn any exception into an error message and an exit code."""
+    if os.name == "nt":
+        print(_NO_WINDOWS, file=sys.stderr)
+        return 1
+    _fill_closed_stdio_with_devnull()
+    try:
+        return _dispatch_command(_decode_args_as_utf8(argv))
+    except KeyboardInterrupt:
+        return INTERRUPTED
+    except Exception as error:  # noqa: BLE001  (top level: print one line, never a traceback)
+        return _report_exception(error)
+
+
+def _split_machine_option(args: list[str]) -> tuple[str | None, list[str]]:
+    """Split a leading `--on MACHINE` off the arguments. Return the machine (None if absent) and the rest."""
+    before = [READ_ONLY] if args[:1] == [READ_ONLY] else []
+    rest = args[len(before) :]
+    if not rest:
+        return None, args
+    option, equals, value = rest[0].partition("=")
+    if option != ON_MACHINE:
+        return None, args
+    if equals:
+        return value, before + rest[1:]
+    machine = rest[1] if len(rest) > 1 else ""
+    return machine, before + rest[2:]
+
+
+def _run_command_on_other_machine(host: str, args: list[str]) -> int:
+    """Open the dashboard for one other machine, or run a subcommand against it."""
+    from sot_tui.cli.commands.machines import on_machine
+
+    machine = on_machine.resolve_machine(host)
+    if args in ([], [READ_ONLY]):
+        return _open_dashboard(readonly=bool(args), on=host)
+    if args[0] not in on_machine.RUN_HERE:
+        return on_machine.run_on_remote_machine(machine, args)
+    from sot_tui.cli.shared.console import print_help_if_requested
+
+    module = __import__(subcommand_module_name(args[0]), fromlist=["main"])
+    if print_help_if_requested(args[1:2], module.USAGE):
+        return 0
+    if _wants_dashboard_lines(args):
+        from sot_tui.cli.printing.agent_list import print_agent_list
+
+        return print_agent_list(machine)
+    return int(module.main(args[1:], machine))
+
+
+def _wants_dashboard_lines(args: list[str]) -> bool:
+    """Return whether a person runs `list`. Agents and scripts get the protocol's listing, with its addresses."""
+    if args not in (["list"], ["list", "--local"]):
+        return False
+    from sot_tui.cli.shared.person import is_read_by_person
+
+    return is_read_by_person()
+
+
+def _dispatch_command(args: list[str]) -> int:
+    host, args = _split_machine_option(args)
+    return _dispatch_local_command(args) if host is None else _run_command_on_other_machine(host, args)
+
+
+def _dispatch_local_command(args: list[str]) -> int:
+    if not args or args == [READ_ONLY]:
+        return _open_dashboard(readonly=bool(args))
+    from sot_tui.cli.shared.console import print_help_if_requested, print_stderr, write_stdout
+
+    if args[0] == "help" and args[1:] and args[1] in VERBS:
+        args = [args[1], "--help"]
+    verb = args[0]
+    if verb in VERBS:
+        # Import by name, so that only this subcommand is loaded.
+        module = __import__(subcommand_module_name(verb), fromlist=["main"])
+        text_after = module.text_after(args[1:]) if hasattr(module, "text_after") else None
+        if print_help_if_requested(args[1:], module.USAGE, text_after):
+            return 0
+        if verb != "hook" and _is_run_by_agent():
+            from sot_tui.cli.shared import agent_command
+
+            agent_command.prepare(verb)
+            if failure := agent_command.explain_certain_failure(args):
+                print_stderr(failure)
+                return 1
+        if verb not in NEVER_UPGRADE:
+            from sot_tui.cli import startup
+
+            startup.prepare_for_command(verb, is_run_by_agent=_is_run_by_agent())
+        return _run_subcommand(module, args)
+    if verb in {"-h", "--help", "help", "--help-all"}:
+        from sot_tui.cli.shared.command_overview import format_full_help, format_short_help
+
+        # Scripts read the list of commands from --help, so only a terminal gets the short one.
+        write_stdout(format_short_help(VERBS) if verb != "--help-all" and os.isatty(1) else format_full_help(VERBS))
+        return 0
+    if verb == "--version":
+        write_stdout(_format_version() + "\n")
+        return 0
+    if verb == READ_ONLY:
+        print_stderr(f"sot-tui: {READ_ONLY} opens the dashboard and takes no arguments")
+    else:
+        print_stderr(
+            f"sot-tui: there is no command '{verb}'{_suggest_similar_command(verb)}; sot-tui --help-all lists them"
+        )
+    return 2
+
+
+def _is_run_by_agent() -> bool:
+    return any(map(os.environ.get, _AGENT_VARIABLES))
+
+
+def _run_subcommand(module: ModuleType, args: list[str]) -> int:
+    if _wants_dashboard_lines(args):
+        from sot_tui.cli.printing.agent_list import print_agent_list
+
+        return print_agent_list(local_only="--local" in args)
+    return int(module.main(args[1:]))
+
+
+def subcommand_module_name(verb: str) -> str:
+    if verb in EXTERNAL_MODULES:
+        return EXTERNAL_MODULES[verb]
+    if verb in _SUBPACKAGES:
+        return f"sot_tui.cli.commands.{_SUBPACKAGES[verb]}.{verb}"
+    module = verb.replace("worktree-", "worktree.").replace("-", "_")
+    return f"sot_tui.cli.commands.{module}"
+
+
+def _open_dashboard(*, readonly: bool, on: str = "") -> int:
+    if not (os.isatty(0) and os.isatty(1)) and not os.environ.get("TEXTUAL_DRIVER"):
+        from sot_tui.cli.shared.console import print_stderr
+
+        print_stderr(
+            "sot-tui: the dashboard needs a terminal; `sot-tui list` lists the agents, `sot-tui --help` says more"
+        )
+        return 2
+    import signal
+
+    # Until the dashboard installs its own handlers. A KeyboardInterrupt raised in an import callback would be lost.
+    signal.signal(signal.SIGINT, lambda *_: os._exit(INTERRUPTED))
+    gc.disable()  # until the first frame is drawn; startup creates little garbage
+    from sot_tui.base import crash_log, start_lock
+    from sot_tui.base.errors import RefusedError, SotError
+    from sot_tui.setup.libraries import describe_library_conflict
+
+    reason = describe_library_conflict(pinned_only=True)
+    if reason:
+        raise RefusedError(reason)
+    if not readonly:
+        from sot_tui.cli import startup
+
+        startup.prepare_for_dashboard(is_run_by_agent=_is_run_by_agent())
+    try:
+        with nullcontext() if readonly else start_lock.holding(os.environ):
+            from sot_tui.screens.launch import main as open_dashboard
+
+            return open_dashboard(readonly=readonly, on=on) if on else open_dashboard(readonly=readonly)
+    except SotError:
+        raise
+    except Exception as error:  # noqa: BLE001  (any crash, from the first import on)
+        from sot_tui.cli.shared.console import print_stderr
+
+        report = crash_log.report_crash(os.environ, error)
+        print_stderr(*f"sot-tui: {describe_library_conflict() or report}".splitlines())
+        return 1
+
+
+def _report_exception(error: Exception) -> int:
+    from sot_tui.base.errors import SotError, StdoutWriteError, UsageError, describe_error
+    from sot_tui.cli.shared.console import print_stderr
+
+    if isinstance(error, StdoutWriteError) and error.quiet:
+        return PIPE_CLOSED
+    if isinstance(error, SotError):
+        print_stderr(f"sot-tui: {error.message}")
+        return 2 if isinstance(error, UsageError) else 1
+    if isinstance(error, OSError) and error.strerror:
+        print_stderr(f"sot-tui: {describe_error(error)}")
+        return 1
+    if os.environ.get("SOT_TRACEBACK"):
+        raise error
+    from sot_tui.setup.libraries import describe_library_conflict
+
+    reason = describe_library_conflict() or f"internal error: {type(error).__name__}: {error}"
+    print_stderr(f"sot-tui: {reason} (SOT_TRACEBACK=1 shows where)")
+    return 1
+
+
+def _fill_closed_stdio_with_devnull() -> None:
+    """Open /dev/null on any closed standard descriptor, so that a file opened later cannot take its number.
+
+    It is opened read-only, so writing to a closed stdout still fails and a closed stdin is empty.
+    """
+    for descriptor in range(3):
+        try:
+            os.fstat(descriptor)
+        except OSError:
+            # `os.open` uses the lowest free descriptor, which is this one.
+            os.open(os.devnull, os.O_RDONLY)
+            os.set_inheritable(descriptor, True)
+
+
+def _decode_args_as_utf8(args: list[str]) -> list[str]:
+    """Decode the arguments as UTF-8, falling back to the locale's encoding for invalid bytes."""
+    if sys.getfilesystemencoding() == "utf-8":
+        return args
+    decoded = list(args)
+    for index, arg in enumerate(args):
+        with suppress(UnicodeError):
+            decoded[index] = os.fsencode(arg).decode()
+    return decoded
+
+
+def _suggest_similar_command(arg: str) -> str:
+    from difflib import get_close_matches
+
+    for guesses, suggestion in _GUESSES.items():
+        if arg in guesses:
+            return f", perhaps {suggestion}"
+    matches = get_close_matches(arg, VERBS, n=1)
+    return f", perhaps '{matches[0]}'" if matches else ""
+
+
+def _format_version() -> str:
+    from sot_tui.base.about import get_package_version
+    from sot_tui.comm.home import PROTOCOL_VERSION
+
+    return f"sot-tui {get_package_version()}, sot-comm protocol v{PROTOCOL_VERSION}"

@@ -1,1 +1,0 @@
-"""The subcommands that record a terminal's output and replay it."""

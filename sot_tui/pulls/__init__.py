@@ -1,1 +1,0 @@
-"""Value types, display text and a cache for GitHub pull requests. Nothing in this package runs a program."""

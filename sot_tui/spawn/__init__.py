@@ -1,0 +1,1 @@
+"""Starts and ends agents and shells for a command, through the engine."""

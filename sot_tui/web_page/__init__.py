@@ -1,1 +1,0 @@
-"""The page that `sot-tui web` serves: a terminal in the browser, with a key bar for touch screens."""
