@@ -5,8 +5,6 @@ With `--write`, the figures that docs/internals/benchmarks.md shows are replaced
 others still run, and the exit code is 1. Each part has its own process, so a crash loses only that part.
 """
 
-from __future__ import annotations
-
 import importlib
 import os
 import pkgutil
@@ -18,17 +16,12 @@ import tempfile
 import textwrap
 import time
 import traceback
+from collections.abc import Callable, Iterator
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from bench.shared import table
-from bench.shared.measure import chain_independent_figures, measure_figure
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-
-    from bench.shared.measure import Figure
+from bench.shared.measure import Figure, chain_independent_figures, measure_figure
 
 _MODULES = {module.name for module in pkgutil.iter_modules([str(Path(__file__).parent)])} - {"__main__", "shared"}
 _PARTS = sorted(_MODULES)

@@ -6,24 +6,19 @@ the selected terminal. Both are measured over the same seconds. ccmanager is ins
 environment, and runs under Bun, as in its own `start` script.
 """
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 import sys
 import time
+from collections.abc import Iterator
 from contextlib import ExitStack
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from bench.shared.daemon import PrivateDaemon
 from bench.shared.fleets import COMMAND
 from bench.shared.measure import Figure, read_cpu_time_ns, require_kernel_file
 from bench.shared.pane import Pane
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 _VERSION = "4.2.3"
 _BUN = "1.5.0"

@@ -4,23 +4,18 @@ To save a minute of setting up, 29 of the worktrees are sparse. The one that is 
 others conflict with each other, so the figures at rest include the conflict forecast.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 import time
+from collections.abc import Iterator
 from functools import partial
 from itertools import count
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 from bench.idle import wait_until_no_child_ends
 from bench.shared.fleets import COMMAND, IDLE, SimulatedAgents
 from bench.shared.measure import Figure, require_kernel_file
 from bench.shared.pane import Pane
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
 
 _WORKTREES = 30
 _FILES = 50_000

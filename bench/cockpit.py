@@ -4,24 +4,19 @@ Each of the nine prints twenty coloured lines a second, so every visible line ch
 rest. The dashboard runs the engine itself, so its CPU usage includes the engine's, but not that of the terminal hosts.
 """
 
-from __future__ import annotations
-
 import random
 import time
+from collections.abc import Iterator
 from contextlib import contextmanager
 from functools import partial
 from itertools import cycle
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 from bench.idle import measure_cpu_share
 from bench.shared.daemon import PrivateDaemon
 from bench.shared.fleets import COMMAND
 from bench.shared.measure import Figure, require_kernel_file
 from bench.shared.pane import Pane
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
 
 SCROLLING_AGENT = r"""
 import itertools, os, time

@@ -3,26 +3,20 @@
 Both end with the same records, so the same screen is drawn. Each is shown by a dashboard of its own.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess
 import time
 import uuid
+from collections.abc import Iterator
 from contextlib import ExitStack
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from bench.shared import transcripts
 from bench.shared.fleets import SimulatedAgents
 from bench.shared.measure import Figure, require_kernel_file
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from bench.shared.pane import Pane
+from bench.shared.pane import Pane
 
 _LARGE_BYTES = 100 << 20
 _SMALL_BYTES = 1 << 20

@@ -3,21 +3,16 @@
 It uses 1,500 conversations. The targets are meant for `CONVERSATIONS=20000`, which takes minutes.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 import time
+from collections.abc import Iterator
 from functools import partial
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 from bench.shared import transcripts
 from bench.shared.measure import Figure
 from bench.verbs import COMMAND
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
 
 
 def figures(folder: Path) -> Iterator[Figure]:

@@ -3,14 +3,14 @@
 Both have had 20 tasks this week, each with its conversation. The others are older, as after months of use.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess
 import time
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import Any
 
 from bench.shared.daemon import PrivateDaemon
 from bench.shared.measure import Figure
@@ -20,10 +20,6 @@ from sot_tui.git.git import PLACEHOLDER_IDENTITY
 from sot_tui.git.outcomes.folder_ids import make_id
 from sot_tui.git.outcomes.known_repositories import remember_repository
 from sot_tui.git.outcomes.task_records import Outcome, TaskRecord, edit_task_records
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-    from pathlib import Path
 
 _LINES = 100
 _THIS_WEEK = 20

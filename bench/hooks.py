@@ -1,22 +1,17 @@
 """The run time of hooks, compared with an empty Python program. Agents run them on every event of every turn."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys
 import uuid
+from collections.abc import Iterator
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from bench.shared.measure import BARE_PYTHON, Figure
 from bench.verbs import COMMAND, create_private_home, run_verb
 from sot_tui.base import paths
 from sot_tui.hooks import status_line
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 SESSION = "bench"
 _STATUS_LINE_RUNS = 50

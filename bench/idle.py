@@ -4,17 +4,15 @@ All programs and their peers run side by side, and the kernel's CPU times are re
 are counted with strace if it is installed, and otherwise from the kernel's statistics about children.
 """
 
-from __future__ import annotations
-
 import re
 import shutil
 import subprocess
 import sys
 import time
+from collections.abc import Iterator
 from contextlib import ExitStack
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from bench.shared.daemon import PrivateDaemon
 from bench.shared.fleets import COMMAND, SimulatedAgents
@@ -22,9 +20,6 @@ from bench.shared.measure import BARE_TEXTUAL, Figure, read_cpu_time_ns, require
 from bench.shared.pane import Pane
 from sot_tui.comm import registry
 from sot_tui.comm.home import CommHome
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 BARE_APP = """\
 import time

@@ -3,24 +3,19 @@
 The peer is a Textual app that only counts keys, without any writes. It shows the cost of the terminal and Textual.
 """
 
-from __future__ import annotations
-
 import random
 import subprocess
 import sys
 import time
+from collections.abc import Iterator
 from functools import partial
 from itertools import count, cycle
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from bench.shared.fleets import SimulatedAgents, get_listed_name
 from bench.shared.measure import BARE_TEXTUAL, Figure
 from bench.shared.pane import Pane
 from sot_tui.comm import registry
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 BARE_APP = """\
 from itertools import count

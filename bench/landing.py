@@ -5,23 +5,18 @@ worst over three positions of one branch that fails it. The last row counts ever
 tasks to landing them in two halves. The least is one for the plan's base, one for each task and one for each half.
 """
 
-from __future__ import annotations
-
 import subprocess
 import time
+from collections.abc import Iterator
 from functools import cache, partial
 from itertools import count
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 from bench.night import open_night
 from bench.shared.fleets import COMMAND, IDLE, SimulatedAgents
 from bench.shared.measure import Figure
 from sot_tui.git.working_copy import question
 from sot_tui.git.working_copy.values import ProjectRecipe
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
 
 _BRANCHES = 20
 _CHECK_SECS = 30

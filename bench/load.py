@@ -4,24 +4,19 @@ A script plays the agent. Real agents give each command a session of its own, so
 For the quiet time, the same processes are stopped.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import statistics
 import sys
 import time
+from collections.abc import Iterator
 from functools import partial
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 from bench.night import open_night
 from bench.shared.fleets import COMMAND
 from bench.shared.measure import Figure
 from bench.shared.pane import Pane
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
 
 _TASKS = 4
 _PROCESSES = 8

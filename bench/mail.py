@@ -3,23 +3,17 @@
 Each figure is the time from a key until the terminal shows the result. The screen handles other keys meanwhile.
 """
 
-from __future__ import annotations
-
 import time
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from bench.shared.fleets import SimulatedAgents
 from bench.shared.measure import Figure, chain_independent_figures
+from bench.shared.pane import Pane
 from sot_tui.base.clock import format_timestamp
 from sot_tui.comm import frames
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-
-    from bench.shared.pane import Pane
 
 _MESSAGES = 100_000
 _INBOXES = 1000

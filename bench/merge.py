@@ -5,21 +5,16 @@ result is checked out and the check is started, but takes no time. The first mer
 is a warm-up. For checked work, a check of two seconds passes beforehand, as it does at a turn's end.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys
 import time
+from collections.abc import Iterator
 from itertools import count
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 from bench.shared.fleets import COMMAND, IDLE, SimulatedAgents
 from bench.shared.measure import Figure
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
 
 _ROUNDS = 3
 _RACY_SECS = 1.1

@@ -4,14 +4,14 @@ A script plays the agent, so the schedule leaves out the time that a real agent 
 Each task gets a worktree, a set-up and a check.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 import time
+from collections.abc import Iterator
 from contextlib import contextmanager
 from functools import cache, partial
-from typing import TYPE_CHECKING
+from pathlib import Path
+from typing import Any
 
 from bench.claude import private_machine
 from bench.shared.measure import Figure, read_cpu_time_ns, read_memory_mb
@@ -19,11 +19,6 @@ from sot_tui.engine.planned.resting import GRACE_SECS
 from sot_tui.engine.system import free_memory
 from tests.planned.night import Night
 from tests.system.live.fake_api import FakeModelApi
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
-    from typing import Any
 
 _TASKS = 20
 _AT_ONCE = 4

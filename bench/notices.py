@@ -4,15 +4,15 @@ The stand-in model answers at once, and polls when it is told to. The peer is th
 an idle one gets a prompt that asks for a poll, and a busy one polls unasked at its next step.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import shutil
 import sys
 import time
+from collections.abc import Callable, Iterator
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import Any
 
 from bench.claude import PINNED_AGENTS, private_machine
 from bench.shared.measure import Figure, chain_independent_figures
@@ -21,10 +21,6 @@ from sot_tui.wake.policy import USER_TYPING_SECS
 from tests.support.polling import until
 from tests.system.live import agent_setup
 from tests.system.live.fake_api import REPLY, FakeModelApi, ToolCall
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-    from pathlib import Path
 
 _NAMES = {"claude": "Claude Code", "codex": "Codex"}
 _STEP_SECS = 1.0

@@ -5,25 +5,20 @@ busy agent draws six frames a second and reports a new status every five seconds
 is measured here too, so that they are started only once.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import random
 import time
+from collections.abc import Iterator
 from functools import partial
 from itertools import count
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 from bench.rowscreen import KEY_COUNTER_AGENT, build_echo_figure
 from bench.shared.daemon import PrivateDaemon
 from bench.shared.fleets import COMMAND
 from bench.shared.measure import Figure
 from bench.shared.pane import Pane
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
 
 ASKING_AGENT = """
 import base64, os

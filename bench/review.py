@@ -6,33 +6,27 @@ page has no conversation to read. A real one is read ahead, with the diff.
 The last figure is about a machine with thirty busy processes, where keys must come before painting.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess
 import threading
 import time
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import partial
 from itertools import count, cycle
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 from bench.idle import wait_until_no_child_ends
 from bench.shared.fleets import IDLE, SimulatedAgents, add_working_agents
 from bench.shared.measure import Figure
+from bench.shared.pane import Pane
 from sot_tui.base import json_values
 from sot_tui.base.clock import format_timestamp
 from sot_tui.comm import registry
 from sot_tui.engine.checks.store import CheckRecord, StoredChecks
 from sot_tui.fleet.checks.check_file import open_check_file
 from sot_tui.git.checks.check import CheckState, WorkCheck
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-    from pathlib import Path
-
-    from bench.shared.pane import Pane
 
 _SIZE = (120, 40)
 _LINES = 60

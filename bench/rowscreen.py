@@ -4,28 +4,23 @@ The agent prints a running count of keys, so one echo is never mistaken for anot
 the result to its own terminal of 120 columns. The peer is the same agent alone in that terminal.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import random
 import signal
 import sys
 import time
+from collections.abc import Iterator
 from contextlib import suppress
 from functools import partial
 from itertools import count
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from bench.shared.fleets import SimulatedAgents
 from bench.shared.measure import Figure, chain_independent_figures
 from bench.shared.pane import Pane
 from sot_tui.engine.service import Engine
 from sot_tui.engine.terminals.row import NewTerminalSpec, Row
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 KEY_COUNTER_AGENT = """
 import os, sys, tty

@@ -1,17 +1,12 @@
 """The time from starting the dashboard to its first frame, compared with a Textual app that shows one word."""
 
-from __future__ import annotations
-
 import sys
-from typing import TYPE_CHECKING
+from collections.abc import Iterator
+from pathlib import Path
 
 from bench.shared.fleets import SimulatedAgents
 from bench.shared.measure import BARE_TEXTUAL, Figure
 from bench.shared.pane import Pane
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
 
 BARE_APP = """\
 from textual.app import App

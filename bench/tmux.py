@@ -4,8 +4,6 @@ Each has 2,000 lines of history, tmux's default. Memory covers the processes tha
 terminal, and tmux has one for all panes. The programs inside count for neither.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import os
@@ -16,16 +14,14 @@ import subprocess
 import sys
 import time
 import uuid
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
 from itertools import count
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import Any
 
 from bench.shared.measure import Figure, read_memory_mb, require_kernel_file
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-    from pathlib import Path
 
 BUILD_LOG_SCRIPT = r"""
 import sys

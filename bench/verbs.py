@@ -1,22 +1,17 @@
 """The run time of subcommands, compared with an empty Python program. Hooks pay this cost on every turn."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys
+from collections.abc import Iterator
 from functools import partial
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 from bench.shared.daemon import PrivateDaemon
 from bench.shared.measure import BARE_PYTHON, Figure
 from sot_tui.base.clock import format_timestamp
 from sot_tui.comm import mounts, registry
 from sot_tui.comm.home import CommHome, ensure_comm_home
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
 
 _ROUNDS = 15
 _AGENTS = 60

@@ -4,23 +4,19 @@ The project has 1,000 files and a `.env`, and its set-up creates a venv. The wor
 starts in it. The target is 1.1 times the steps by hand, plus half a second.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys
 import time
+from collections.abc import Iterator
 from itertools import count
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import Any
 
 from bench.claude import SETTLE_SECS, private_machine
 from bench.shared.measure import Figure
 from tests.support.polling import until
 from tests.system.live.fake_api import FakeModelApi
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
 
 _SETUPS = {"an empty venv": "python3 -m venv --without-pip .venv", "a venv with pip": "python3 -m venv .venv"}
 _ALLOWANCE_SECS = 0.45

@@ -1,7 +1,5 @@
 """`python -m sot_tui`: the same as the command `sot-tui`."""
 
-from __future__ import annotations
-
 import sys
 
 from sot_tui.cli import main

@@ -4,8 +4,6 @@ Scripts run it for single queries, so imports are deferred and only `run` loads 
 error is one line on stderr.
 """
 
-from __future__ import annotations
-
 import gc
 import os
 import sys
@@ -17,6 +15,14 @@ from sot_tui.cli.shared.console import print_stderr, write_stdout
 from sot_tui.client import endpoints, topology
 from sot_tui.comm import names
 from sot_tui.comm.home import get_current_comm_home
+lazy from sot_tui.base.about import get_package_version
+lazy from sot_tui.cli import dispatch
+lazy from sot_tui.client import bridge
+lazy from sot_tui.client.client import PROTOCOL
+lazy from sot_tui.engine.daemon import foreground, moving, restart
+lazy from sot_tui.setup import other_sotd
+lazy from sot_tui.setup.libraries import describe_library_conflict
+lazy from sot_tui.setup.scripts import SCRIPTS
 
 USAGE = """\
 The background service (daemon) of sot-tui: it runs your agents and delivers their messages.
@@ -134,8 +140,6 @@ def _run_command_and_report_errors(args: list[str]) -> int:
         print_stderr(f"sotd: {error.strerror or error}")
         return 1
     except ImportError as error:
-        from sot_tui.setup.libraries import describe_library_conflict  # noqa: PLC0415
-
         print_stderr(f"sotd: {describe_library_conflict() or error}")
         return 1
 
@@ -184,13 +188,8 @@ def _dispatch_command(args: list[str], values: dict[str, str]) -> int:
 
 
 def _run_comm_subcommand(args: list[str]) -> int:
-    from sot_tui.cli import dispatch  # noqa: PLC0415  (no other command needs them)
-    from sot_tui.setup.scripts import SCRIPTS  # noqa: PLC0415
-
     verbs = {script.removeprefix("comm-").removesuffix(".sh"): verb for script, verb in SCRIPTS.items()}
     if args and args[0] not in verbs:
-        from sot_tui.setup import other_sotd  # noqa: PLC0415  (as above)
-
         other_sotd.exec_other_sotd_if_present(os.environ, ["comm", *args])
     if not args or args[0] not in verbs:
         message = f"comm has no command {args[0]!r}" if args else "comm needs a command"
@@ -203,16 +202,12 @@ def _run_daemon(extra: list[str], values: dict[str, str]) -> int:
     if extra or (socket and not socket.startswith("/")):
         raise UsageError(f"unexpected word {extra[0]}" if extra else "the path of a socket is absolute")
     with start_lock.holding(os.environ):
-        from sot_tui.engine.daemon import foreground  # noqa: PLC0415  (slow to import)
-
         return foreground.main(
             get_current_comm_home(), socket, while_rows="--while-rows" in values, replace="--replace" in values
         )
 
 
 def _run_stop_restart_or_moved_command(args: list[str]) -> int:
-    from sot_tui.engine.daemon import moving, restart  # noqa: PLC0415  (slow to import)
-
     match args:
         case ["stop"]:
             write_stdout(f"{restart.stop_daemon(get_current_comm_home(), os.environ)}\n")
@@ -231,11 +226,7 @@ def _run_stdio_bridge(extra: list[str], values: dict[str, str]) -> int:
         raise UsageError("stdio-bridge takes one of --endpoint and --host, or --start")
     path = _resolve_socket_path_for_bridge(values)
     if "--start" in values:
-        from sot_tui.engine.daemon import restart  # noqa: PLC0415  (slow to import)
-
         restart.start_daemon_if_absent(get_current_comm_home(), os.environ)
-    from sot_tui.client import bridge  # noqa: PLC0415  (no other command needs it)
-
     error = bridge.bridge_to_daemon_socket(get_current_comm_home(), path)
     if error:
         print_stderr(error)
@@ -292,7 +283,4 @@ def _print_routes_for_machine(extra: list[str], values: dict[str, str]) -> int:
 
 
 def _format_version() -> str:
-    from sot_tui.base.about import get_package_version  # noqa: PLC0415  (only needed for --version)
-    from sot_tui.client.client import PROTOCOL  # noqa: PLC0415  (as above)
-
     return f"sotd {get_package_version()} (sot-tui), protocol {PROTOCOL}"

@@ -4,29 +4,25 @@ No test may touch the user's own folders. The environment is cleared of personal
 pointed at temporary folders. Only live tests can find the installed agents.
 """
 
-from __future__ import annotations
-
 import gc
 import os
 import shutil
 import signal
 import sys
 import tempfile
+from collections.abc import Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
 from hypothesis import HealthCheck, settings
 
 from sot_tui.agents.talk.trusted_program import WritableFolders
+from sot_tui.base import preload
 from tests.support import git_3, host
 from tests.support.failure_limit import share_failure_count
 from tests.support.isolation import build_neutral_environ, hide_agents
 from tests.support.programs import describe_missing_programs, require_program
 from tests.support.suites import choose_suite, has_only_slow_tests, may_have_slow_tests
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 # Not a fixture, because Textual and some test modules read their variables when they are imported.
 _neutral_environ = build_neutral_environ(os.environ)
@@ -95,6 +91,8 @@ def _require_stage_for(item):
 
 def pytest_collection_finish():
     """Prepare what all tests of this process share."""
+    # A lazy import that is resolved while a test has replaced its source would keep the stand-in for all later tests.
+    preload.import_reachable_modules("sot_tui.base.preload")
     if "textual.app" in sys.modules:
         from tests.support.screens import style_cache  # imported late, because many runs need no Textual
 

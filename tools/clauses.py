@@ -10,8 +10,6 @@ section has, and how many there are in all, so a lost id is noticed even if both
 The tests that docs/internals/proofs.md names must exist too.
 """
 
-from __future__ import annotations
-
 import argparse
 import ast
 import re

@@ -11,8 +11,6 @@ Everything is in one temporary folder: comm home, state root, runtime folder, se
 the user's files are read or written. However the demo ends, its processes are stopped and the folder is removed.
 """
 
-from __future__ import annotations
-
 import argparse
 import fcntl
 import json
@@ -23,9 +21,9 @@ import subprocess
 import sys
 import tempfile
 import time
+from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import demo_night
 from demo_agent import HOST
@@ -34,9 +32,6 @@ from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.comm import mounts
 from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.identity import ancestry
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 TOOLS = Path(__file__).resolve().parent
 TEMP_FOLDERS = ("/tmp", "/dev/shm")  # noqa: S108  (a private folder is created in one of them)

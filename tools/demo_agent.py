@@ -5,8 +5,6 @@ sends and reads mail with real sot-tui commands, and reads it when the engine ha
 unlocks FOLDER/alive. This module avoids slow imports.
 """
 
-from __future__ import annotations
-
 import binascii
 import codecs
 import fcntl
@@ -21,11 +19,9 @@ import time
 from abc import ABC, abstractmethod
 from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
-if TYPE_CHECKING:
-    from demo_records import RolloutWriter, TranscriptWriter
-
+from demo_records import RolloutWriter, TranscriptWriter
 
 HOST = "box"
 USER_ADDRESS = f"operator-{HOST}"

@@ -8,8 +8,6 @@ of `demo_night.py`. Then it accepts tasks as prompts and as messages. It runs no
 the line that the engine types. To get that line, an agent that works without end ends its turn.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 import tty

@@ -1,13 +1,8 @@
 """Creates the repositories of the demo and of the pictures."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 from sot_tui.git import git
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 
 def create_repository(path: Path, files: dict[str, str]) -> None:

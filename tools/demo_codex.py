@@ -7,8 +7,6 @@ As with the real one, the engine starts both, and prompts and notices reach the 
 the reviewer in `demo_review.py`, and accepts tasks as prompts and as messages.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 import tty

@@ -3,8 +3,6 @@
 The terminal plays the turns, so four methods exist only here. The engine's watchdog ends this process.
 """
 
-from __future__ import annotations
-
 import fcntl
 import json
 import os
@@ -14,10 +12,8 @@ import time
 import uuid
 from contextlib import suppress
 from itertools import cycle
-from typing import TYPE_CHECKING, Any, NoReturn
-
-if TYPE_CHECKING:
-    from pathlib import Path
+from pathlib import Path
+from typing import Any, NoReturn
 
 OPEN_THREAD = "demo/openThread"
 RUN_TURN = "demo/runTurn"

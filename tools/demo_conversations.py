@@ -1,15 +1,10 @@
 """The demo's conversations that have no terminal: a few past ones, and a session in the background."""
 
-from __future__ import annotations
-
 import os
 import time
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 from demo_records import SessionFileWriter, TranscriptWriter
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 PAST_CONVERSATIONS = (
     ("docs", 0.3, "Say in the README how to build the site.", "The README now has a section on building."),

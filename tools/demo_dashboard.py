@@ -1,8 +1,6 @@
 #!/usr/bin/env python3
 """The dashboard as the demo runs it: without its last line, which would say that the agents keep running."""
 
-from __future__ import annotations
-
 import io
 import sys
 from contextlib import redirect_stderr

@@ -1,7 +1,5 @@
 """The demo's day: the agent in each folder, and the file that it works on."""
 
-from __future__ import annotations
-
 from typing import Literal, NamedTuple
 
 

@@ -1,13 +1,12 @@
 """Fills an engine with the demo's projects, agents and night, through the commands that a dashboard would send."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os
 import shutil
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import demo_code
 import demo_conversations
@@ -20,22 +19,16 @@ from sot_tui.base import json_values
 from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.client import endpoints
 from sot_tui.client.local_engine import LocalEngineClient
-from sot_tui.engine.client import CreateRow, PlanTasks
+from sot_tui.comm.home import CommHome
+from sot_tui.engine.client import CreateRow, LocalEngine, PlanTasks
 from sot_tui.fleet.planned.task_list import ListedTask
 from sot_tui.git import git, new_worktree
 from sot_tui.git.working_copy import approval
 from sot_tui.screens.list import layout
 
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-    from pathlib import Path
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.engine.client import LocalEngine
-
-    type DemoCommand = CreateRow | PlanTasks
-    type CommandSender = Callable[[DemoCommand], Awaitable[None]]
-    """Runs a command, and raises RefusedError if it fails."""
+type DemoCommand = CreateRow | PlanTasks
+type CommandSender = Callable[[DemoCommand], Awaitable[None]]
+"""Runs a command, and raises RefusedError if it fails."""
 
 POLL_SECS = 0.05
 COMMAND_TIMEOUT_SECS = 86_400.0

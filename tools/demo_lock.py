@@ -7,8 +7,6 @@ Any write to the registry clears such a lock, and a click on a finished agent is
 whatever they try first, another process dies each time, until they have cleared the lock themselves.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import sys

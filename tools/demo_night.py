@@ -3,8 +3,6 @@
 Only the agents are scripted. The engine plans the list, creates the worktrees and runs the check as it always does.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 PROJECT = "bakery"

@@ -1,27 +1,21 @@
 """Plays the demo while its dashboard is open, and ends its processes afterwards. Slow to import."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal
 import time
+from collections.abc import Callable
 from contextlib import AsyncExitStack, suppress
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import demo_fleet
 import demo_lock
 
 from sot_tui.base import paths, processes
+from sot_tui.comm.home import CommHome
 from sot_tui.engine.service_supervisor import cancel_and_wait
 from sot_tui.engine.terminals.capsule.capsule_client import CapsuleClient, CapsuleUnreachable, CapsuleVersionMismatch
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.comm.home import CommHome
 
 POLL_SECS = 0.1
 WORKER_EXIT_SECS = 15.0

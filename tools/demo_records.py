@@ -1,16 +1,11 @@
 """Writes the logs of the simulated Claude Code and Codex, and Claude Code's session file, in the real formats."""
 
-from __future__ import annotations
-
 import json
 import os
 import re
 import time
 import uuid
-from typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from pathlib import Path
+from pathlib import Path
 
 VERSION = "2.1.361"
 MODEL = "claude-opus-5-6"

@@ -3,8 +3,6 @@
 The modules of `engine/`, `screens/` and `fleet/` must form no cycle even through such imports.
 """
 
-from __future__ import annotations
-
 import sys
 
 import grimp

@@ -4,8 +4,6 @@ Needs Xvfb, xdotool, setxkbmap, kitty, xterm and tmux. Each terminal runs on a p
 tmux, and is asked for the same keyboard protocols as the dashboard asks for.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess
@@ -13,14 +11,12 @@ import sys
 import tempfile
 import time
 import tty
+from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from sot_tui.screens.internals.terminal_driver import KITTY_KEYS_ON, MODIFIED_KEYS_ON
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 RECORDING = Path(__file__).parent.parent / "tests/data/keyboards/recorded.json"
 TERMINALS = {"kitty": ["kitty", "--config", "NONE"], "xterm": ["xterm", "-u8", "-e"]}

@@ -8,8 +8,6 @@ A link is ours if it points to the command beside this interpreter. Any other fi
 exits with 1 before it creates any link, and `uninstall` skips the file.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 from pathlib import Path

@@ -5,8 +5,6 @@ whose hooks we install, and runs only the tests marked `quick`. `--install-only`
 pytest. Without npm, the agents on PATH are used. The ntfy server comes from conda-forge, if micromamba is installed.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

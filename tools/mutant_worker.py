@@ -6,24 +6,19 @@ if more than the file's functions changed, which only a new process would see. E
 loaded functions are given the mutated code, so it takes only as long as its tests.
 """
 
-from __future__ import annotations
-
 import gc
 import json
 import os
 import select
 import signal
 import sys
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
 from types import CodeType, FunctionType
-from typing import TYPE_CHECKING
+from typing import TextIO
 
 import pytest
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
-    from typing import TextIO
 
 NEEDS_NEW_PROCESS = "?"
 """The answer for a mutant that must be tested in a new process."""

@@ -10,8 +10,6 @@ For code whose tests are not among `QUICK_TESTS`, name those that run in pytest'
     python -m tools.mutants sot_tui/engine/terminals/typist.py --tests tests/terminals/typist tests/prompts/unit
 """
 
-from __future__ import annotations
-
 import argparse
 import ast
 import itertools
@@ -25,17 +23,15 @@ import sys
 import tempfile
 import time
 import tomllib
+from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 import coverage
 import pytest
 
 from tools import mutant_worker, mutations
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
 
 ROOT = Path(__file__).parents[1]
 _PACKAGES = ("base", "comm", "wire", "agents", "caller", "fleet", "work", "hooks", "setup", "wake")

@@ -5,8 +5,6 @@ Each entry disables or weakens one check in a copy of the repository, and names 
 contains the word. Any that no test catches is printed, and the exit code is 1. The working tree is not changed.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -8,8 +8,6 @@ tools/pages.py            write the pages
 tools/pages.py --check    write nothing; fail if a page is out of date
 """
 
-from __future__ import annotations
-
 import argparse
 import re
 import sys

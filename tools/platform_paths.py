@@ -4,8 +4,6 @@ Code that reads /proc directly gets no answer on macOS, and tends to take that f
 `sot_tui/base/processes.py` instead. Docstrings, comments and messages may mention /proc.
 """
 
-from __future__ import annotations
-
 import ast
 import re
 import sys

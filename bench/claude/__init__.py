@@ -4,8 +4,6 @@ Both run in tmux and talk to the stand-in API of the live tests, which answers a
 arrives. Ours is started from the form of an open dashboard, which keeps showing its terminal.
 """
 
-from __future__ import annotations
-
 import os
 import shlex
 import shutil
@@ -13,11 +11,12 @@ import signal
 import statistics
 import sys
 import time
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from functools import partial
 from itertools import count, pairwise
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 from unittest import mock
 
 from bench.shared.measure import Figure
@@ -25,9 +24,6 @@ from tests.support.machine import AgentInRow, Machine
 from tests.support.polling import until
 from tests.system.live import agent_setup
 from tests.system.live.fake_api import FakeModelApi, ToolCall
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
 
 START = "Ctrl+S in the form to the task at the model"
 BASH_CALL = "one Bash call, from model request to model request"

@@ -4,16 +4,15 @@ Each machine has a real daemon and 20 agents that are registry entries, without 
 for the echo, which starts last. ssh is a stand-in, so its own CPU time, packet headers and keepalives are not counted.
 """
 
-from __future__ import annotations
-
 import random
 import subprocess
 import sys
 import time
+from collections.abc import Iterator
 from contextlib import ExitStack
 from functools import partial
 from itertools import count, cycle
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 from bench.idle import measure_cpu_share
 from bench.machines.network import AGENTS_PER_MACHINE, Laptop, Server, TimedDisk
@@ -21,13 +20,8 @@ from bench.machines.slow_ssh import DELAY_MS
 from bench.rowscreen import KEY_COUNTER_AGENT, build_echo_figure
 from bench.shared.fleets import BLOCKED, IDLE, get_listed_name
 from bench.shared.measure import Figure, chain_independent_figures, require_kernel_file
+from bench.shared.pane import Pane
 from sot_tui.base.clock import format_timestamp
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
-
-    from bench.shared.pane import Pane
 
 _MACHINES = 10
 _ROUND_TRIP_MS = 2 * DELAY_MS

@@ -1,15 +1,14 @@
 """Laptops and servers for the benchmark. All are folders on this computer, connected by `slow_ssh`."""
 
-from __future__ import annotations
-
 import json
 import os
 import shlex
 import signal
 import sys
 import time
+from collections.abc import Sequence
 from contextlib import suppress
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 from bench.machines import slow_ssh
 from bench.shared.fleets import COMMAND, SimulatedAgents
@@ -18,11 +17,6 @@ from sot_tui.base import processes
 from sot_tui.base.disk import Disk
 from sot_tui.client import client
 from sot_tui.client.machines import stored
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-    from pathlib import Path
-
 
 AGENTS_PER_MACHINE = 20
 

@@ -5,8 +5,6 @@ All traffic is appended to `FOLDER/HOST/traffic`, so that file's size is the byt
 it hangs until its input is closed.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """A private daemon with real terminals, whose agents redraw as working ones do (2.4 kB a second)."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal
@@ -9,12 +7,10 @@ import socket
 import subprocess
 import sys
 import time
+from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
+from typing import Any
 
 AGENT_SCRIPT = r"""#!{python} -IS
 import binascii, os, sys, time

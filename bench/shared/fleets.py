@@ -1,22 +1,16 @@
 """Creates registries and inboxes for any number of simulated agents, and opens a dashboard on them."""
 
-from __future__ import annotations
-
 import os
 import sys
 import time
-from typing import TYPE_CHECKING
+from pathlib import Path
+from typing import Any
 
 from bench.shared.pane import SIZE, Pane
 from sot_tui.base.clock import format_timestamp
+from sot_tui.base.disk import Disk
 from sot_tui.comm import cursor, frames, mounts, registry
 from sot_tui.comm.home import CommHome, ensure_comm_home
-
-if TYPE_CHECKING:
-    from pathlib import Path
-    from typing import Any
-
-    from sot_tui.base.disk import Disk
 
 COMMAND = os.path.join(os.path.dirname(sys.executable), "sot-tui")
 MESSAGES_PER_INBOX = 3

@@ -4,17 +4,13 @@ A target applies to the median of the rounds, or to the quantile that it names. 
 the spread. A missed target fails nothing: it is only marked in the table.
 """
 
-from __future__ import annotations
-
 import os
 import statistics
 import time
+from collections.abc import Callable, Iterator, Mapping
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Mapping
+from typing import NamedTuple
 
 BARE_PYTHON = "python -c pass"
 BARE_TEXTUAL = "a bare Textual app"

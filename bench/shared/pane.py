@@ -5,24 +5,19 @@ everything sent before `discard_output`. The dashboard sends only the cells that
 screen lines that have changed since then.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import select
 import time
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from typing import TYPE_CHECKING, Self
+from types import TracebackType
+from typing import Self
 
 from ptyprocess import PtyProcess, PtyProcessError
 
+from sot_tui.wake.cells import Cell
 from sot_tui.wake.terminal import TerminalEmulator
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
-    from types import TracebackType
-
-    from sot_tui.wake.cells import Cell
 
 SIZE = (120, 40)
 DEADLINE_SECS = 60.0

@@ -1,16 +1,11 @@
 """Formats results for the terminal and for docs/internals/benchmarks.md, which keeps a few of them."""
 
-from __future__ import annotations
-
 import re
 import tomllib
+from collections.abc import Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from bench.shared.measure import Measurement, check_target, compute_quartiles, compute_ratios, sample_unit_of
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
 
 TITLES = ("figure", "ours", "peer", "ratio", "target", "reached")
 _TERMINAL_ROW_FORMAT = "{:58} {:>30} {:>28} {:>22}  {:14} {}"

@@ -3,8 +3,6 @@
 `python -m bench.shared.transcripts HOME [COUNT]` fills a folder with 20,000 of them, 2.4 GB.
 """
 
-from __future__ import annotations
-
 import itertools
 import json
 import os

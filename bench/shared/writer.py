@@ -3,8 +3,6 @@
 Each write changes one agent's summary, and stores the number of writes so far in the last entry.
 """
 
-from __future__ import annotations
-
 import select
 import sys
 import time

@@ -5,24 +5,19 @@ programs scroll differently in a terminal that has left and right margins. The o
 beside a switch between tmux windows that have that split.
 """
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 import sys
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from functools import partial
 from itertools import cycle, repeat
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 from bench.shared.daemon import PrivateDaemon
 from bench.shared.fleets import COMMAND
 from bench.shared.measure import Figure
 from bench.shared.pane import Pane
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
-    from pathlib import Path
 
 AGENT_SCRIPT = r"""
 import itertools, os, random, select, time, tty

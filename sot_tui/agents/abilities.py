@@ -1,19 +1,13 @@
 """Derives from an agent's definition what it can do in one of our terminals. Every promise about that rests on this."""
 
-from __future__ import annotations
-
 import re
+from collections.abc import Mapping
 
 from sot_tui.agents import catalog
 from sot_tui.agents.input_boxes import get_input_box_style
 from sot_tui.agents.installed import find_installed_program
 from sot_tui.agents.report import BLOCKED, IDLE, WORKING
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.agents.definition import AgentDefinition
+lazy from sot_tui.agents.definition import AgentDefinition
 
 _WRAPPER_BYTES = 1 << 14
 """A longer script is a program in its own right."""

@@ -4,15 +4,11 @@ A prompt, or an option that selects a conversation, applies to one start only. T
 definition lists such arguments. An option that the definition does not list is assumed to take one value.
 """
 
-from __future__ import annotations
+from collections.abc import Iterable, Mapping, Sequence
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping, Sequence
-
-    from sot_tui.agents.definition import AgentDefinition, Argv
+lazy from sot_tui.agents.definition import AgentDefinition, Argv
 
 MAX_BYTES = 1 << 15
 """The size limit of all extra arguments together. They are stored in the row's file, which has a limit too."""

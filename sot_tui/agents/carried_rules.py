@@ -8,23 +8,16 @@ With `Read(~/src/shop/secrets/**)`, an agent in `~/src/worktrees/shop-wt-tax` al
 `Read(//home/ann/src/worktrees/shop-wt-tax/secrets/**)`.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re
+from collections.abc import Callable, Iterable, Sequence
+from typing import Any, NamedTuple
 
 from sot_tui.agents import codex, project_rules
-from sot_tui.agents.project_rules import AgentInProject, DeniedFiles, PathRule, compile_glob, escape_glob
+from sot_tui.agents.project_rules import AgentInProject, DeniedFiles, PathRule, ReadRule, compile_glob, escape_glob
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Sequence
-    from typing import Any
-
-    from sot_tui.agents.definition import Argv
-    from sot_tui.agents.project_rules import ReadRule
+lazy from sot_tui.agents.definition import Argv
 
 _MAX_NAMES = 20
 """A rule that matches more copied files is repeated as a pattern, since a command line has a size limit."""

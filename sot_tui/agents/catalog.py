@@ -1,18 +1,12 @@
 """The built-in agent definitions, and lookups by key, program name or command line."""
 
-from __future__ import annotations
-
 import os
+from collections.abc import Mapping, Sequence
 
 from sot_tui.agents import claude, codex, copilot, gemini, opencode, pi, shell
-from sot_tui.agents.definition import expand_home
+from sot_tui.agents.definition import AgentDefinition, expand_home
 from sot_tui.base import paths
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
-
-    from sot_tui.agents.definition import AgentDefinition
+lazy from sot_tui.comm.names import is_file_safe_handle
 
 BUILT_IN: dict[str, AgentDefinition] = {
     module.TABLE.key: module.TABLE for module in (claude, codex, gemini, copilot, opencode, pi, shell)
@@ -91,8 +85,6 @@ def is_shared_server(argv: Sequence[str]) -> bool:
 
 def list_account_folders(definition: AgentDefinition, environ: Mapping[str, str]) -> dict[str, str]:
     """Return the config folders of the user's additional accounts for one agent, by account name."""
-    from sot_tui.comm.names import is_file_safe_handle  # noqa: PLC0415  (capsules import this module but must not load comm)
-
     folder = expand_home(definition.accounts, environ)
     try:
         folders = {name: f"{folder}/{name}" for name in sorted(os.listdir(folder))}

@@ -5,20 +5,15 @@ turn, so its screen is read too. What a hook or the screen tells is stored as `c
 terminal's state folder.
 """
 
-from __future__ import annotations
-
 import re
+from collections.abc import Sequence
 from contextlib import suppress
+from typing import NamedTuple
 
 from sot_tui.agents import arguments
 from sot_tui.base.json_file import JsonFile, stored_as
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.agents.definition import AgentDefinition, Argv
-    from sot_tui.base.disk import Disk
+lazy from sot_tui.agents.definition import AgentDefinition, Argv
+lazy from sot_tui.base.disk import Disk
 
 
 class ModelChoice(NamedTuple):

@@ -6,21 +6,17 @@ is stored next to it, because a wrapper script may have selected another folder.
 modified.
 """
 
-from __future__ import annotations
-
 import os
 import re
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from typing import NamedTuple
+lazy from glob import escape, glob
 
 from sot_tui.base import paths
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import short_hash
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
-
-    from sot_tui.agents.definition import AgentDefinition
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.agents.definition import AgentDefinition
+lazy from sot_tui.comm.home import CommHome
 
 FILE = "conversation"
 _ARGUMENTS = f"{FILE}-arguments"
@@ -93,8 +89,6 @@ def read_last_used_extra_arguments(home: CommHome, rows_folder: str, agent: str,
 
     The state folders of all terminals are searched, even those of removed terminals.
     """
-    from glob import escape, glob  # noqa: PLC0415  (slow to import, and hooks do not need it)
-
     files = glob(f"{escape(rows_folder)}/*/{_ARGUMENTS}.{escape(agent)}.{conversation}")
     data = home.disk.read_with_size_limit(max(files, key=os.path.getmtime), _MAX_FILE_BYTES) if files else b""
     return _decode_arguments(data)
@@ -137,8 +131,6 @@ def store_reported_conversation_id(
 
 def list_used_config_folders(home: CommHome, environ: Mapping[str, str]) -> set[tuple[str, str]]:
     """Return each agent and config folder that one of our terminals has had, even a removed one."""
-    from glob import escape, glob  # noqa: PLC0415  (slow to import, and hooks do not need it)
-
     used = set()
     for path in glob(f"{escape(os.path.dirname(paths.row_folder(environ, 'x')))}/*/{FILE}-folder.*"):
         with suppress(OSError):
@@ -150,8 +142,6 @@ def list_used_config_folders(home: CommHome, environ: Mapping[str, str]) -> set[
 
 def find_transcript_files(definition: AgentDefinition, folder: str, conversation: str) -> list[str]:
     """Return the paths of a conversation's transcript files."""
-    from glob import escape, glob  # noqa: PLC0415  (slow to import, and hooks do not need it)
-
     pattern = definition.conversation.replace("{id}", conversation).replace("{short}", conversation[:8])
     return glob(os.path.join(escape(folder), pattern))
 

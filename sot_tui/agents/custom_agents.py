@@ -6,21 +6,15 @@ partial command line is never what the user intended.
 A file cannot enable hooks. `abilities.py` derives what its agent can do.
 """
 
-from __future__ import annotations
-
 import re
+from collections.abc import Mapping
+from typing import Any, NamedTuple
 
 from sot_tui.agents import catalog
 from sot_tui.agents.definition import AgentDefinition
 from sot_tui.agents.report import STATES
 from sot_tui.base import config
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-    from typing import Any
-
-    from sot_tui.base.disk import Disk
+lazy from sot_tui.base.disk import Disk
 
 KEYS = AgentDefinition._fields[AgentDefinition._fields.index("name") : AgentDefinition._fields.index("app")]
 """The fields that a file may set."""

@@ -1,12 +1,9 @@
 """The schema of an agent definition. Each built-in agent is one `AgentDefinition` (docs/reference/agents.md)."""
 
-from __future__ import annotations
+from collections.abc import Mapping, Sequence
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.paths import home_folder
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
 
 HOOK = "hook"
 NOTIFY = "notify"

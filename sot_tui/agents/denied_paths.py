@@ -3,19 +3,14 @@
 It searches only the two checkouts, and not the installed packages in them. Elsewhere, `**` is at most one folder deep.
 """
 
-from __future__ import annotations
-
 import os
 import re
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
 from glob import glob
 
 from sot_tui.agents import project_rules
 from sot_tui.agents.project_rules import AgentInProject, PathRule, compile_glob, list_globs_within
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Iterable, Iterator, Mapping
 
 _UNSEARCHED_FOLDERS = frozenset({".git", "node_modules", ".venv", "venv"})
 

@@ -1,14 +1,10 @@
 """Describes how each agent draws its input box and handles pasted text, so that `wake/input_box.py` can type in it."""
 
-from __future__ import annotations
-
 import re
+from typing import NamedTuple
 
 from sot_tui.agents import catalog, claude, codex, copilot, gemini, opencode, pi
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from sot_tui.agents.definition import AgentDefinition, Pairs
+lazy from sot_tui.agents.definition import AgentDefinition, Pairs
 
 BORDERED = "bordered"
 OPEN = "open"

@@ -1,17 +1,11 @@
 """Finds an agent's program on this machine."""
 
-from __future__ import annotations
-
 import os
 import stat
+from collections.abc import Mapping
 
 from sot_tui.base import user_input
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.agents.definition import AgentDefinition
+lazy from sot_tui.agents.definition import AgentDefinition
 
 
 class AgentUnavailable(Exception):

@@ -8,10 +8,10 @@ For example:
     API Error: 529 Overloaded                          a passing error
 """
 
-from __future__ import annotations
-
 import re
 from functools import lru_cache
+lazy from datetime import datetime, timedelta
+lazy from zoneinfo import ZoneInfo
 
 DIALOG = "limit"
 """The kind of the dialog that offers to wait for the reset."""
@@ -64,9 +64,6 @@ def is_passing_error_message(message: str) -> bool:
 @lru_cache(256)
 def parse_usage_limit_reset_time(message: str, sent_at: float) -> float:
     """Parse the reset time in `resets 7pm (Europe/Berlin)` or `try again at Dec 28th, 2026 7:05 PM`; 0 on failure."""
-    from datetime import datetime, timedelta  # noqa: PLC0415  (only needed once a limit is hit)
-    from zoneinfo import ZoneInfo  # noqa: PLC0415
-
     match = re.search(_RESET, message)
     if not match or not sent_at:
         return 0.0

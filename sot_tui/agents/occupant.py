@@ -3,13 +3,10 @@
 The `fleet` package, which tracks running agents, creates these records. The `work` package, which runs git, reads them.
 """
 
-from __future__ import annotations
+from collections.abc import Iterable
+from typing import NamedTuple
 
-from sot_tui.agents.sessions.turn_mark import TurnMark  # noqa: TC001  (decoding uses it)
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
+from sot_tui.agents.sessions.turn_mark import TurnMark
 
 
 class AgentOrShellInFolder(NamedTuple):

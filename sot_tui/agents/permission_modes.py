@@ -7,21 +7,17 @@ So for Claude Code and Gemini CLI, the mode is also read from the screen. The pr
 stores it in the file `conversation-mode.<agent>`, in that terminal's state folder.
 """
 
-from __future__ import annotations
-
 import os
 import re
+from collections.abc import Sequence
 from contextlib import suppress
+from typing import NamedTuple
 
 from sot_tui.agents import arguments
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.agents.definition import AgentDefinition, Argv
-    from sot_tui.base.disk import Disk
+lazy from sot_tui.agents.definition import AgentDefinition, Argv
+lazy from sot_tui.agents.sessions.session import get_nested_text, search_log_backwards
+lazy from sot_tui.base.disk import Disk
 
 SANDBOX = "sandbox"
 EDITS_AND_CHECK = "edits and check"
@@ -118,8 +114,6 @@ def _read_stored_permission_mode(disk: Disk, path: str) -> _ObservedPermissionMo
 
 def _read_permission_mode_from_log(table: AgentDefinition, path: str) -> _ObservedPermissionMode | None:
     """Return the last permission mode recorded in a transcript, with the file's modification time."""
-    from sot_tui.agents.sessions.session import get_nested_text, search_log_backwards  # noqa: PLC0415  (capsules do not read transcripts)
-
     with suppress(OSError):
         for record in search_log_backwards(path, f'"{table.mode_key}"'.encode()):
             if mode := get_nested_text(record, table.mode_key):

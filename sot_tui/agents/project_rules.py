@@ -3,28 +3,21 @@
 Where a pattern could mean several things, it covers all of them. Settings that cannot be read raise RefusedError.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re
+from collections.abc import Iterator, Mapping, Sequence
 from glob import glob
 from itertools import product
+from typing import Any, NamedTuple
 
 from sot_tui.agents import arguments, claude, codex
 from sot_tui.agents.adapters.permissions import read_settings
-from sot_tui.agents.definition import expand_home
+from sot_tui.agents.arguments import CliArgument
+from sot_tui.agents.definition import AgentDefinition, expand_home
 from sot_tui.agents.sessions.session import get_nested_value
 from sot_tui.base import config
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping, Sequence
-    from typing import Any
-
-    from sot_tui.agents.arguments import CliArgument
-    from sot_tui.agents.definition import AgentDefinition
 
 _ALWAYS = 1 << 20
 """A rank above that of any path, for a rule that nothing overrides."""

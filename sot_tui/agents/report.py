@@ -5,15 +5,10 @@ The most detailed source is the terminal status report, `OSC 7501 ; key=value:ke
 command, a startup question), and `state=clear` withdraws a report.
 """
 
-from __future__ import annotations
-
 import binascii
+from typing import Any, NamedTuple
 
 from sot_tui.base.json_values import json_keys
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from typing import Any
 
 IDLE = "idle"
 WORKING = "working"

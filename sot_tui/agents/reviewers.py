@@ -4,27 +4,21 @@ Plan mode and `codex exec review` both obey settings that allow writing, so neit
 also drops the settings that choose its provider, so those are passed on. Where that cannot be done, it is refused.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re
 import shlex
+from collections.abc import Callable, Container, Mapping
+from typing import Any, NamedTuple
 
 from sot_tui.agents import arguments, claude, codex, custom_agents, project_rules
 from sot_tui.agents.adapters.permissions import does_claude_trust
 from sot_tui.agents.installed import find_installed_program
+from sot_tui.agents.project_rules import AgentInProject
 from sot_tui.agents.sessions.session import get_nested_text, parse_json_object
 from sot_tui.base import runner
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Container, Mapping
-    from typing import Any
-
-    from sot_tui.agents.project_rules import AgentInProject
-    from sot_tui.base.disk import Disk
+lazy from sot_tui.base.disk import Disk
 
 _LIST_SECS = 60.0
 _CLAUDE_OPTIONS = (

@@ -1,15 +1,11 @@
 """The options that make each agent load sot-tui's hooks, skills and policies at start, without installing anything."""
 
-from __future__ import annotations
+from collections.abc import Iterable, Mapping
+from typing import NamedTuple
 
 from sot_tui.agents import claude, codex, copilot, gemini, opencode, pi
 from sot_tui.base import paths
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
-
-    from sot_tui.agents.definition import AgentDefinition, HookSpec
+lazy from sot_tui.agents.definition import AgentDefinition, HookSpec
 
 Version = tuple[int, ...]
 

@@ -4,19 +4,13 @@ The capsule collects the raw values but does not interpret them, because it keep
 does not read the user's agent definitions.
 """
 
-from __future__ import annotations
-
 import re
+from collections.abc import Sequence
+from typing import Any, NamedTuple
 
 from sot_tui.agents import catalog, limit_messages, report
 from sot_tui.agents.report import BLOCKED, DONE, ERROR, NO_REPORT, PROGRESS, SCREEN, TITLE, WORKING, StatusReport
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-    from typing import Any
-
-    from sot_tui.agents.definition import AgentDefinition, Pairs
+lazy from sot_tui.agents.definition import AgentDefinition, Pairs
 
 LAST_LINES = 8
 """The number of non-empty lines at the bottom of the screen that are searched for status hints."""

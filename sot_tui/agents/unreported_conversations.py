@@ -5,24 +5,20 @@ was stored for the terminal counts. The folder's newest conversation never does,
 The agents' files are never modified.
 """
 
-from __future__ import annotations
-
 import os
 import re
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing, suppress
 from glob import escape, glob
 from itertools import islice
+from typing import Any, NamedTuple
+lazy import sqlite3
+lazy from urllib.parse import quote
 
 from sot_tui.agents import conversations, gemini, opencode, pi
 from sot_tui.agents.sessions.session import READ_BYTES, get_nested_text, parse_json_object
 from sot_tui.base import paths
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping, Sequence
-    from typing import Any
-
-    from sot_tui.agents.definition import AgentDefinition
+lazy from sot_tui.agents.definition import AgentDefinition
 
 _FIRST_RECORDS = 50
 
@@ -96,9 +92,6 @@ def _list_pi_conversations(
 def _list_opencode_conversations(
     _table: AgentDefinition, environ: Mapping[str, str], folder: str
 ) -> Iterator[_ConversationCandidate]:
-    import sqlite3  # noqa: PLC0415  (only this agent needs it)
-    from urllib.parse import quote  # noqa: PLC0415  (as above)
-
     data = environ.get("XDG_DATA_HOME") or f"{paths.home_folder(environ)}/.local/share"
     path = os.path.join(data, "opencode", environ.get("OPENCODE_DB", "opencode.db"))
     for table in ("session_v2", "session"):  # opencode 2, then opencode 1

@@ -4,12 +4,11 @@ The version includes the commit: `1.2.0+g1a2b3c4`. A build or `git archive` writ
 clone it is read from git's files. The result is cached, so an upgrade does not change a running process's version.
 """
 
-from __future__ import annotations
-
 import os
 from functools import cache
-
-from sot_tui.base.light_typing import NamedTuple
+from typing import NamedTuple
+lazy import subprocess
+lazy from importlib.metadata import PackageNotFoundError, version as installed
 
 RELEASE = "0.9.0"
 UNKNOWN = "(not installed)"
@@ -48,8 +47,6 @@ def get_package_version(package: str = "sot-tui", fallback: str = UNKNOWN) -> st
     """Return the version of this program, or of another installed package."""
     if package == "sot-tui":
         return format_version(read_build_commit())
-    from importlib.metadata import PackageNotFoundError, version as installed  # noqa: PLC0415  (slow to import, rarely needed)
-
     try:
         return installed(package)
     except PackageNotFoundError:
@@ -100,8 +97,6 @@ def _read_head_commit(root: str) -> str:
 
 def run_git(root: str, *args: str) -> str:
     """Run git on the clone at exactly `root` and return its output; empty if git is missing or fails."""
-    import subprocess  # noqa: PLC0415  (an installed package never needs it)
-
     command = ["git", "--git-dir=.git", *args]
     environ = {name: value for name, value in os.environ.items() if not name.startswith("GIT_")}
     try:

@@ -4,16 +4,13 @@ A timestamp is `YYYY-MM-DDTHH:MM:SSZ`: UTC, whole seconds. A timestamp's age is 
 machine that reads it (LIV-08). Waits use the monotonic clock. Nothing in this module sleeps unless asked to.
 """
 
-from __future__ import annotations
-
 import time
+from collections.abc import Mapping
 from functools import lru_cache
+from typing import NewType, Protocol
+lazy import calendar
 
 from sot_tui.base.errors import UsageError
-from sot_tui.base.light_typing import TYPE_CHECKING, NewType, Protocol
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
 
 MAX_ENV_SECS = 86400.0
 """The longest timeout or lifetime that an environment variable may set. Over a day is probably a typo."""
@@ -113,8 +110,6 @@ def _parse_timestamp_cached(text: str) -> float | None:
 @lru_cache(maxsize=64)
 def _date_to_epoch_seconds(date: str) -> int | None:
     """Return the start of a UTC date in epoch seconds; None for an invalid date such as month 99."""
-    import calendar  # noqa: PLC0415  (only `list` and the dashboard need it, for ages)
-
     year, month, day = map(int, date.split("-"))
     return calendar.timegm((year, month, day, 0, 0, 0)) if year and 1 <= month <= 12 and 1 <= day <= 31 else None
 

@@ -5,19 +5,16 @@ unreadable file, an unknown key or a value of the wrong type gives a warning and
 or the dashboard.
 """
 
-from __future__ import annotations
-
 import re
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from enum import Enum
+from typing import Any, NamedTuple
+lazy import tomllib
+lazy from difflib import get_close_matches
 
 from sot_tui.base import paths, text_encoding, user_input
 from sot_tui.base.disk import Disk
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Mapping, Sequence
-    from typing import Any
 
 MAX_FILE_BYTES = 1 << 20
 """The maximum size of a settings file in bytes, about a thousand times that of a typical one."""
@@ -443,8 +440,6 @@ def format_unknown_key_warnings(
 
 def suggest_similar_name(name: str, known: Sequence[str]) -> str:
     """Return `; perhaps 'NAME' is meant` for the closest known name; empty if none is close."""
-    from difflib import get_close_matches  # noqa: PLC0415  (only needed after a typo)
-
     close = get_close_matches(name, known, n=1)
     return f"; perhaps {close[0]!r} is meant" if close else ""
 
@@ -473,8 +468,6 @@ def parse_toml(text: str) -> dict[str, Any]:
     Parsing time is quadratic in the number of parts of a dotted key, so a file within the size limit could take hours.
     The parts are therefore counted first, ignoring strings and comments.
     """
-    import tomllib  # noqa: PLC0415  (most users have no settings file)
-
     text = re.sub(r"\r\n?", "\n", text.removeprefix("\ufeff"))
     # A no-break space becomes a plain one. Strings and comments are matched only so that they are left alone.
     text = re.sub(f"{_TOML_STRING_OR_COMMENT}|(\xa0)", lambda match: " " if match[1] else match[0], text)

@@ -4,21 +4,17 @@ Users attach these files to bug reports. An entry therefore holds exception type
 are never written, and exception messages only with `SOT_TRACEBACK=1`, because both may contain prompts and secrets.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 import time
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
+lazy import traceback
 
 from sot_tui.base import about, log_file, paths
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.disk import Disk
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
 
 MAX_LOG_BYTES = 256 << 10
 """A log that would grow past this is renamed to `NAME.1`, which replaces the previous one."""
@@ -67,8 +63,6 @@ def log_warning(environ: Mapping[str, str], source: str, error: BaseException | 
 
 def format_error(environ: Mapping[str, str], error: BaseException) -> str:
     """Return the traceback of an exception, followed by those of its causes and group members."""
-    import traceback  # noqa: PLC0415  (slow to import, and `doctor` does not need it)
-
     parts = (
         f"{_summarize_error(environ, related)}\n{''.join(traceback.format_tb(related.__traceback__, limit=-60))}"
         for related in _iter_chained_exceptions(error, set())

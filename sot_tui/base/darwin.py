@@ -8,11 +8,10 @@ Each call's raw bytes are parsed by a separate function. If a call fails, the va
 never guessed.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import struct
+lazy import ctypes
 
 MNT_LOCAL = 0x1000
 """The mount flag for a local file system (sys/mount.h)."""
@@ -31,8 +30,6 @@ _KERN_PROC_PID = 1
 
 def is_on_local_mount(path: str) -> bool:
     """Return whether `path` is on a mount with the MNT_LOCAL flag. Raises OSError if statfs fails."""
-    import ctypes  # noqa: PLC0415  (only some commands need it, and only on macOS)
-
     library = ctypes.CDLL(None, use_errno=True)
     # On x86-64, plain `statfs` uses 32-bit inodes and a different struct layout.
     statfs = getattr(library, "statfs$INODE64", None) or library.statfs
@@ -49,8 +46,6 @@ def parse_statfs_flags(data: bytes) -> int:
 
 def read_host_uuid() -> str:
     """Return the machine's UUID in the form that `ioreg` prints; raises OSError when it cannot be read."""
-    import ctypes  # noqa: PLC0415  (as above)
-
     buffer = ctypes.create_string_buffer(16)
     timeout = (ctypes.c_long * 2)(1, 0)  # a struct timespec: at most a second
     if ctypes.CDLL(None, use_errno=True).gethostuuid(buffer, ctypes.byref(timeout)) != 0:
@@ -66,8 +61,6 @@ def format_uuid(data: bytes) -> str:
 
 def read_boot_session_uuid() -> str:
     """Return the UUID of the current boot session. Raises OSError if it cannot be read."""
-    import ctypes  # noqa: PLC0415  (as above)
-
     library = ctypes.CDLL(None, use_errno=True)
     buffer = ctypes.create_string_buffer(256)
     size = ctypes.c_size_t(256)
@@ -81,8 +74,6 @@ def read_process_start_time(pid: int) -> str | None:
 
     Raises OSError when it cannot be read.
     """
-    import ctypes  # noqa: PLC0415  (as above)
-
     name = (ctypes.c_int * 4)(_CTL_KERN, _KERN_PROC, _KERN_PROC_PID, pid)
     buffer = ctypes.create_string_buffer(_KINFO_BYTES)
     size = ctypes.c_size_t(_KINFO_BYTES)

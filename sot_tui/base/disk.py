@@ -6,19 +6,17 @@ folders 0700 (LAY-18). Descriptors are close-on-exec (Python's default). Anyone 
 open or read waits for another process or runs forever.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import stat
 import sys
+from collections.abc import Iterator
 from contextlib import contextmanager, suppress
+lazy import fcntl
+lazy import select
 
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.process_backends import procfs
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
+lazy from sot_tui.base import darwin
 
 FILE_MODE = 0o600
 """The mode of every file in the comm home (LAY-18)."""
@@ -156,8 +154,6 @@ class Disk:
     def is_on_local_mount(self, path: str) -> bool:
         """Return whether `path` is on a local disk according to macOS. Always False on other systems."""
         if sys.platform == "darwin":
-            from sot_tui.base import darwin  # noqa: PLC0415  (only macOS needs it and ctypes)
-
             return darwin.is_on_local_mount(path)
         return False
 
@@ -199,8 +195,6 @@ class Disk:
     def flush(self, descriptor: int) -> None:
         """Flush a file's data and essential metadata to the device. On macOS, flush the drive's cache too."""
         if sys.platform == "darwin":
-            import fcntl  # noqa: PLC0415  (otherwise only the inbox lock needs it)
-
             try:
                 fcntl.fcntl(descriptor, fcntl.F_FULLFSYNC)
             except OSError as error:
@@ -276,8 +270,6 @@ class Disk:
 
     def lock(self, descriptor: int, operation: int) -> None:
         """Call flock(2). `operation` is one of the `fcntl.LOCK_*` flags."""
-        import fcntl  # noqa: PLC0415  (only inbox access needs it)
-
         fcntl.flock(descriptor, operation)
 
     def try_lock(self, descriptor: int, *, shared: bool = False) -> bool:
@@ -333,8 +325,6 @@ class _MountChangeCounter:
             cls._pid = os.getpid()
             cls._count += 1
             return cls._count
-        import select  # noqa: PLC0415  (a verb never gets this far)
-
         poll = select.poll()
         poll.register(cls._descriptor, select.POLLPRI)
         if poll.poll(0):

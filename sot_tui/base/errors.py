@@ -4,8 +4,6 @@ Expected outcomes (a held lock, a busy inbox, a refused message) are return valu
 failures. Each exception carries a one-sentence message that the dashboard, the log and stderr show unchanged.
 """
 
-from __future__ import annotations
-
 from enum import IntEnum
 
 

@@ -4,24 +4,18 @@ A file without a number has format 1. Only a missing file counts as absent. One 
 an error, and is kept as `NAME.damaged-TIME` if it is replaced. One of a newer format is neither read nor replaced.
 """
 
-from __future__ import annotations
-
 import errno
 import fcntl
 import os
 from _thread import get_ident
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
+from typing import Any, NamedTuple
 
 from sot_tui.base import jsonline, paths
 from sot_tui.base.errors import UnreadableError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Mapping
-    from typing import Any
-
-    from sot_tui.base.disk import Disk
-
+lazy from sot_tui.base.disk import Disk
+lazy from sot_tui.base.json_values import decode_stored
 
 KEY = "format"
 FORMAT = 1
@@ -142,6 +136,4 @@ class JsonFile(NamedTuple):
 
 def stored_as[T](kind: type[T], key: str = "") -> Callable[[dict[str, Any]], T]:
     """Return a `parse` function that decodes a file's field `key`, or else the whole file, as `kind`."""
-    from sot_tui.base.json_values import decode_stored  # noqa: PLC0415  (hooks read their files untyped)
-
     return lambda fields: decode_stored(kind, fields[key] if key else fields)

@@ -10,20 +10,13 @@ never run half understood. Windows and stored files decode with `lenient`, which
 Verbs use this module, so it never loads `typing`, and loads `dataclasses` only when it is given a dataclass.
 """
 
-from __future__ import annotations
-
 import sys
 import types
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from enum import Enum
 from functools import cache
-
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from typing import Any
-
+from typing import Any, NamedTuple
+lazy from dataclasses import MISSING, fields
 
 OMITTED_IF_EMPTY = {"omitted_if_empty": True}
 """The metadata of a dataclass field that is encoded only when it has a value."""
@@ -226,8 +219,6 @@ def _is_dataclass(value: object) -> bool:
 def _map_fields_to_is_required(kind: Any) -> dict[str, bool]:
     """Map each field name of a dataclass or named tuple to whether it is required, that is, has no default."""
     if _is_dataclass(kind):
-        from dataclasses import MISSING, fields  # noqa: PLC0415  (see the module's docstring)
-
         return {item.name: item.default is MISSING and item.default_factory is MISSING for item in fields(kind)}
     return {name: name not in kind._field_defaults for name in kind._fields}
 

@@ -9,17 +9,13 @@ would show. It also accepts NaN, out-of-range numbers, over 127 levels of nestin
 UTF-8.
 """
 
-from __future__ import annotations
-
 import json
 import math
+from collections.abc import Mapping
+from typing import Any, NoReturn
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-    from typing import Any, NoReturn
+lazy from sot_tui.base.text import UNSAFE_CODE_POINTS
 
 MAX_DEPTH = 127
 """The deepest nesting of arrays and objects allowed (FRM-14)."""
@@ -112,8 +108,6 @@ def encode_strict_json(value: object, indent: int | None = 2) -> str:
     text = json.dumps(value, ensure_ascii=False, allow_nan=False, indent=indent)
     if text.isascii() and "\x7f" not in text:
         return text + "\n"
-    from sot_tui.base.text import UNSAFE_CODE_POINTS  # noqa: PLC0415  (saves 0.3 MB in each row's process)
-
     unsafe = (UNSAFE_CODE_POINTS & map(ord, set(text))) - {0x0A}  # a raw newline can only be indentation
     if unsafe:
         text = text.translate({code: _escape_code_point(code) for code in unsafe})

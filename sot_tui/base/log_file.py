@@ -1,15 +1,10 @@
 """Appends to a log file that is rotated at a fixed size."""
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 
 from sot_tui.base import paths
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from sot_tui.base.disk import Disk
+lazy from sot_tui.base.disk import Disk
 
 FILE_BYTES = 1 << 20
 """The size at which a log file is rotated. One old file is kept, so a log takes at most twice this."""

@@ -7,18 +7,12 @@ is ignored if the state folder is copied to another machine.
 The `format` in `machine.json` is that of the whole home, and belongs to `migrations/`.
 """
 
-from __future__ import annotations
+from collections.abc import Mapping
 
 from sot_tui.base import jsonline, paths
 from sot_tui.base.disk import Disk
 from sot_tui.base.json_file import JsonFile
-from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.base.process_proof import UNREADABLE_FIELD
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.base.process_proof import ProcessInfoProvider
+from sot_tui.base.process_proof import UNREADABLE_FIELD, ProcessInfoProvider
 
 
 def machine_name_file_path(environ: Mapping[str, str]) -> str:

@@ -5,13 +5,11 @@ option takes a value if the help shows a placeholder after it. An unknown option
 text.
 """
 
-from __future__ import annotations
+from collections.abc import Mapping, Sequence
+from typing import NamedTuple
+lazy from difflib import get_close_matches
 
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
 
 _HELP_OPTIONS = {"-h": False, "--help": False}
 _MAX_NAME_CHARS = 80
@@ -108,8 +106,6 @@ def looks_like_option(arg: str) -> bool:
 
 
 def _format_unknown_option(name: str, options: Mapping[str, bool], *, takes_text: bool) -> str:
-    from difflib import get_close_matches  # noqa: PLC0415  (only a typo needs it)
-
     name = sanitize_line(name, _MAX_NAME_CHARS)
     long = f"--{name.lstrip('-').lower()}"
     close = [option for option in options if option.startswith(long)]

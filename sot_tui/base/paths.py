@@ -6,19 +6,15 @@ protocol defines. A variable that is not an absolute path counts as unset (XDG B
 `make_*` functions create folders.
 """
 
-from __future__ import annotations
-
 import os
 import re
+from collections.abc import Mapping
 from contextlib import suppress
+lazy import pwd
+lazy from hashlib import sha256
 
 from sot_tui.base import user_input
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.base.disk import Disk
+lazy from sot_tui.base.disk import Disk
 
 MAX_SOCKET_PATH_BYTES = 100
 """The maximum length of a socket path. All supported systems allow at least 103 bytes."""
@@ -161,8 +157,6 @@ def _socket_path(folder: str, name: str, key: str) -> str:
     path = f"{folder}/{name}.sock"
     if len(os.fsencode(path)) <= MAX_SOCKET_PATH_BYTES:
         return path
-    from hashlib import sha256  # noqa: PLC0415  (only a long path needs it)
-
     return f"{fallback_socket_folder()}/{sha256(os.fsencode(key)).hexdigest()[:16]}.sock"
 
 
@@ -187,8 +181,6 @@ def abbreviate_home(path: str, home: str) -> str:
 
 
 def _home_from_passwd() -> str:
-    import pwd  # noqa: PLC0415  ($HOME is nearly always set)
-
     try:
         return pwd.getpwuid(os.getuid()).pw_dir
     except KeyError:

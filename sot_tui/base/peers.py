@@ -4,14 +4,13 @@ Servers drop a peer that belongs to another OS account before reading from it, a
 listener. The kernel records the account at connect or listen time, so the peer cannot change it later.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import struct
 import sys
+from typing import Protocol
+lazy import _socket
 
-from sot_tui.base.light_typing import Protocol
 from sot_tui.base.process_backends import procfs
 
 OTHER_USER_MESSAGE = "not connecting: another OS account listens on this socket"
@@ -31,8 +30,6 @@ def get_peer_uid(connection: SocketLike) -> int:
     """Return the peer's user id. Raises OSError if the socket is closed."""
     if sys.platform == "darwin":
         return int(struct.unpack_from("II", connection.getsockopt(*_MACOS_PEER, 128))[1])
-    import _socket  # noqa: PLC0415  (loaded already: there is a socket)
-
     data = connection.getsockopt(_socket.SOL_SOCKET, _socket.SO_PEERCRED, struct.calcsize("3i"))
     return int(struct.unpack("3i", data)[1])
 
@@ -41,8 +38,6 @@ def get_peer_pid(connection: SocketLike) -> int:
     """Return the peer's pid, or 0 if it is in another pid namespace. Raises OSError if the socket is closed."""
     if sys.platform == "darwin":
         return int(struct.unpack_from("i", connection.getsockopt(*_MACOS_PEER_PID, 4))[0])
-    import _socket  # noqa: PLC0415  (as above)
-
     data = connection.getsockopt(_socket.SOL_SOCKET, _socket.SO_PEERCRED, struct.calcsize("3i"))
     return int(struct.unpack("3i", data)[0])
 

@@ -1,7 +1,5 @@
 """Writes counts in English."""
 
-from __future__ import annotations
-
 
 def pluralize(count: int, noun: str) -> str:
     """Return a count with its noun in the singular or the plural, such as "3 lines"."""

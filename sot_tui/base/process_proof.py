@@ -10,24 +10,20 @@ the machine has rebooted since (PRF-02).
 A lock's age proves nothing. A holder that is suspended, or cannot be checked from here, counts as alive (PRF-07).
 """
 
-from __future__ import annotations
-
 import os
 import re
 import sys
+from collections.abc import Callable
 from enum import Enum
 from functools import lru_cache
 from itertools import count
+from typing import NamedTuple, Protocol
 
 from sot_tui.base import processes
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple, Protocol
 from sot_tui.base.process_backends import procfs
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.base.process_backends.interface import ProcessStatus
-    from sot_tui.base.processes import UnknownProcessInfo
+from sot_tui.base.processes import UnknownProcessInfo
+lazy from sot_tui.base import darwin
+lazy from sot_tui.base.process_backends.interface import ProcessStatus
 
 UNREADABLE_FIELD = "-"
 """Marks a field that could not be read. It matches nothing, not even itself."""
@@ -331,8 +327,6 @@ def _read_pid_namespace() -> str:
 
 def _read_process_start_time(pid: int, proc: str = procfs.ROOT) -> str | None:
     if sys.platform == "darwin":
-        from sot_tui.base import darwin  # noqa: PLC0415  (only macOS needs it and ctypes)
-
         try:
             start = darwin.read_process_start_time(pid)
         except OSError:
@@ -351,8 +345,6 @@ def _read_process_start_time(pid: int, proc: str = procfs.ROOT) -> str | None:
 
 def _read_macos_boot_or_machine_uuid(*, of_boot: bool) -> str:
     """Return the UUID of the current boot if `of_boot` is set, else the machine's UUID; `-` if it is unreadable."""
-    from sot_tui.base import darwin  # noqa: PLC0415  (as above)
-
     try:
         return darwin.read_boot_session_uuid() if of_boot else darwin.read_host_uuid()
     except OSError:

@@ -5,21 +5,16 @@ safety check that gets `UNKNOWN` must refuse the action. Functions that never re
 and displaying processes, not for safety checks.
 """
 
-from __future__ import annotations
-
 import os
 import sys
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from enum import Enum
+from typing import Final, Literal
 
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.process_backends import procfs
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
-    from typing import Final, Literal
-
-    from sot_tui.base.process_backends.interface import ProcessBackend, ProcessStatus
-
+lazy from sot_tui.base import paths
+lazy from sot_tui.base.process_backends import posix_lock
+lazy from sot_tui.base.process_backends.interface import ProcessBackend, ProcessStatus
 
 SUBREAPER_NAME_PREFIX = "sot-row:"
 """The process name prefix of a capsule that adopts orphans. Its agent's pid follows; other children are adopted."""
@@ -54,7 +49,7 @@ def has_procfs() -> bool:
 def _select_backend() -> ProcessBackend:
     if has_procfs():
         return procfs
-    # This form of import is not preloaded, so Linux never needs psutil.
+    # A lazy import would be preloaded, and Linux has no psutil.
     import sot_tui.base.process_backends.psutil_backend as backend  # noqa: PLC0415
 
     return backend
@@ -407,9 +402,6 @@ def may_be_orphan_of_agent_terminal(pid: int) -> bool:
 
 def _is_engine_process(pid: int) -> bool:
     try:
-        from sot_tui.base import paths  # noqa: PLC0415  (Linux never needs this)
-        from sot_tui.base.process_backends import posix_lock  # noqa: PLC0415
-
         return posix_lock.find_lock_holder_pid(paths.daemon_pid_lock_path(os.environ)) == pid
     except OSError, ImportError:
         return False

@@ -4,16 +4,13 @@ Every command that we suggest must work exactly as shown. This module changes no
 up to the user.
 """
 
-from __future__ import annotations
-
 import os
 import sys
+from collections.abc import Mapping
+lazy import sysconfig
+lazy from shlex import quote
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
 
 NAME = "sot-tui"
 BIN_VARIABLE = "SOT_TUI_BIN"
@@ -38,8 +35,6 @@ def install_folder() -> str:
     python_folder = os.path.dirname(os.path.abspath(sys.executable))
     candidates = [python_folder]
     if sys.prefix == sys.base_prefix:  # outside a virtual environment, scripts may be installed elsewhere
-        import sysconfig  # noqa: PLC0415
-
         user_scripts = sysconfig.get_path("scripts", sysconfig.get_preferred_scheme("user"))
         candidates = [sysconfig.get_path("scripts"), python_folder]
         if __file__.startswith(f"{sys.prefix}/"):
@@ -158,6 +153,4 @@ def build_add_to_path_command(environ: Mapping[str, str]) -> str:
 
 
 def shell_quote(text: str) -> str:
-    from shlex import quote  # noqa: PLC0415  (only needed for paths)
-
     return quote(text)

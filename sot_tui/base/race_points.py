@@ -5,12 +5,7 @@ process at exactly that point, which reproduces a race without sleeping. Product
 not depend on one.
 """
 
-from __future__ import annotations
-
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
+from collections.abc import Callable
 
 _listener: Callable[[str], None] | None = None
 

@@ -1,10 +1,9 @@
 """Resolves a path to the spelling that the kernel reports for it, so that two paths can be compared as strings."""
 
-from __future__ import annotations
-
 import os
 import sys
 from contextlib import suppress
+lazy import unicodedata
 
 
 def realpath_with_on_disk_case(path: str) -> str:
@@ -46,6 +45,4 @@ def _find_on_disk_spelling(folder: str, name: str) -> str:
 
 
 def _normalize_case_and_unicode(name: str) -> str:
-    import unicodedata  # noqa: PLC0415  (only needed for a name that is spelled differently)
-
     return unicodedata.normalize("NFD", name.casefold())

@@ -1,15 +1,12 @@
 """Runs a program to completion with a timeout, and captures its output."""
 
-from __future__ import annotations
-
 import errno
 import os
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
-
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+from typing import NamedTuple
+lazy import signal
+lazy import subprocess
 
 
 class ProgramResult(NamedTuple):
@@ -30,9 +27,6 @@ def run_program(
     captures_output: bool = True,
 ) -> ProgramResult:
     """Run a program. Raises TimeoutError or another OSError. A timeout or interrupt kills its children too."""
-    import signal  # noqa: PLC0415  (as below)
-    import subprocess  # noqa: PLC0415  (slow to import, and most commands start no process)
-
     if timeout <= 0:
         raise TimeoutError(errno.ETIMEDOUT, "no time was left")
     output = subprocess.PIPE if captures_output else subprocess.DEVNULL

@@ -5,17 +5,13 @@ imports, before the daemon lock is taken. Meanwhile the process holds a kernel l
 stores nothing and ends with the process. It is only a hint, so an error means that nobody waits.
 """
 
-from __future__ import annotations
-
 import fcntl
 import os
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
 
 from sot_tui.base import paths
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
+lazy from sot_tui.base.disk import Disk
 
 WAIT_SECS = 20.0
 """How long a command waits for an engine that is starting."""
@@ -37,8 +33,6 @@ def holding(environ: Mapping[str, str]) -> Iterator[None]:
 
 def try_acquire(environ: Mapping[str, str]) -> int | None:
     """Take the lock and return its descriptor, or None if that fails. `release` ends it only after `adopt`."""
-    from sot_tui.base.disk import Disk  # noqa: PLC0415  (commands only test the lock)
-
     with suppress(OSError):
         paths.make_daemon_state_folder(Disk(), environ)
         descriptor = _open_state_root(environ)

@@ -1,15 +1,12 @@
 """Turns a task, as people type it, into a worktree's name or a commit's subject. No I/O."""
 
-from __future__ import annotations
-
 import re
+from collections.abc import Collection, Iterator
 from itertools import count
+lazy import unicodedata
 
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 
-if TYPE_CHECKING:
-    from collections.abc import Collection, Iterator
 ATTACHMENT_TAG = re.compile(r"\[(Image|File) (\w[\w.-]{0,47}) ([0-9a-f]{12})\]")
 """How a text names an attached file: kind, name and digest."""
 CONTEXT_START = "\n\n---\nThis task is from "
@@ -69,8 +66,6 @@ def _strip_opening(text: str) -> str:
 
 def make_worktree_name(text: str) -> str:
     """Return up to three telling words of a text, such as `raise-tax-21`. Empty if it has none in Latin letters."""
-    import unicodedata  # noqa: PLC0415  (slow to import)
-
     decomposed = unicodedata.normalize("NFKD", _strip_opening(text[:300]).casefold())
     words = re.findall(r"[a-z0-9]+", "".join(char for char in decomposed if not unicodedata.combining(char)))
     telling = [word for word in words if not _FILLER.fullmatch(word)] or words

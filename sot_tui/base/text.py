@@ -6,9 +6,10 @@ file keeps the protocol's exact bytes, except for what begins an escape sequence
 and message lines that look like another message's header.
 """
 
-from __future__ import annotations
-
 import sys
+lazy import hashlib
+lazy import re
+lazy import unicodedata
 
 # Control characters become their Unicode control pictures, such as ␛. The C1 controls have none.
 _REPLACEMENTS: dict[int, int] = {code: 0x2400 + code for code in range(0x20)}
@@ -60,16 +61,11 @@ def compose(text: str) -> str:
     """Return text with its accents composed (NFC), so that a search finds a word however it was typed."""
     if text.isascii():
         return text
-    import unicodedata  # noqa: PLC0415  (slow to import)
-
     return unicodedata.normalize("NFC", text)
 
 
 def make_search_pattern(word: str) -> str:
     """Return a regular expression that finds a word on the screen, with its accents composed or not."""
-    import re  # noqa: PLC0415  (slow to import)
-    import unicodedata  # noqa: PLC0415  (slow to import)
-
     spellings = dict.fromkeys((word, compose(word), unicodedata.normalize("NFD", word)))
     pattern = "|".join(map(re.escape, spellings))
     # Claude Code prints a word joiner after each joiner.
@@ -93,8 +89,6 @@ def sanitize_lines(text: str, limit: int = MAX_LINE_CHARS) -> str:
 
 def short_hash(text: str) -> str:
     """Return the first 16 hex digits of a string's SHA-256."""
-    import hashlib  # noqa: PLC0415  (slow to import)
-
     return hashlib.sha256(text.encode("utf-8", "backslashreplace")).hexdigest()[:16]
 
 

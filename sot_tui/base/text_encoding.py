@@ -4,8 +4,6 @@ UTF-8, UTF-16 and UTF-32 are detected. Latin-1 is indistinguishable from other 8
 the line number and a conversion command. No character is ever guessed, dropped or replaced.
 """
 
-from __future__ import annotations
-
 import codecs
 
 _BYTE_ORDER_MARKS = (

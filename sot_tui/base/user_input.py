@@ -5,16 +5,11 @@ and an exact match always wins. Nothing is executed: the only shell syntax suppo
 variables.
 """
 
-from __future__ import annotations
-
 import os
 import re
+from collections.abc import Iterable, Mapping
 
 from sot_tui.base.errors import UsageError
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
 
 _BOOLEANS = dict.fromkeys(("true", "yes", "y", "on", "1"), True) | dict.fromkeys(
     ("false", "no", "n", "off", "0"), False

@@ -4,13 +4,29 @@ Imports are deferred, because every hook of every session starts a subcommand an
 becomes a one-line message and an exit code, never a traceback.
 """
 
-from __future__ import annotations
-
 import gc
 import os
 import sys
 from contextlib import nullcontext, suppress
-from types import ModuleType  # noqa: TC003  (`contextlib` has loaded it already)
+from types import ModuleType
+lazy import signal
+lazy from difflib import get_close_matches
+
+lazy from sot_tui.base import crash_log, start_lock
+lazy from sot_tui.base.about import get_package_version
+lazy from sot_tui.base.errors import RefusedError, SotError, StdoutWriteError, UsageError, describe_error
+lazy from sot_tui.cli import startup
+lazy from sot_tui.cli.commands.machines import on_machine
+lazy from sot_tui.cli.printing.agent_list import print_agent_list
+lazy from sot_tui.cli.shared import agent_command
+lazy from sot_tui.cli.shared.command_overview import format_full_help, format_short_help
+lazy from sot_tui.cli.shared.console import print_help_if_requested, print_stderr, set_typed_command, write_stdout
+lazy from sot_tui.cli.shared.person import is_read_by_person
+lazy from sot_tui.comm.home import PROTOCOL_VERSION
+lazy from sot_tui.screens.launch import main as open_dashboard
+lazy from sot_tui.setup import raw_terminal
+lazy from sot_tui.setup.libraries import describe_library_conflict
+lazy from sot_tui.setup.scripts import subcommand_for_script
 
 VERBS = {
     "join": "register this session so it can send and receive messages",
@@ -148,8 +164,6 @@ def main(argv: list[str] | None = None) -> int:
     gc.disable()
     is_script = bool(os.environ.pop(_SCRIPT_VARIABLE, "") or implied)
     if command[0] in VERBS and not is_script:
-        from sot_tui.cli.shared.console import set_typed_command
-
         set_typed_command(command[0])
     code = _run_command_and_report_errors(args)
     for stream in (sys.stdout, sys.stderr):
@@ -163,8 +177,6 @@ def _run_dashboard_and_report_errors(args: list[str]) -> int:
         return _run_command_and_report_errors(args)
     finally:
         if os.name != "nt":
-            from sot_tui.setup import raw_terminal
-
             raw_terminal.restore()  # after a restart with a new build that has failed
 
 
@@ -172,8 +184,6 @@ def _subcommand_from_program_name(program: str) -> list[str]:
     """Return the subcommand implied by the executable's name, such as `["poll"]` for `comm-poll.sh`."""
     if not os.path.basename(program).startswith("comm-"):
         return []
-    from sot_tui.setup.scripts import subcommand_for_script
-
     verb = subcommand_for_script(program)
     return [verb] if verb else []
 
@@ -209,21 +219,15 @@ def _split_machine_option(args: list[str]) -> tuple[str | None, list[str]]:
 
 def _run_command_on_other_machine(host: str, args: list[str]) -> int:
     """Open the dashboard for one other machine, or run a subcommand against it."""
-    from sot_tui.cli.commands.machines import on_machine
-
     machine = on_machine.resolve_machine(host)
     if args in ([], [READ_ONLY]):
         return _open_dashboard(readonly=bool(args), on=host)
     if args[0] not in on_machine.RUN_HERE:
         return on_machine.run_on_remote_machine(machine, args)
-    from sot_tui.cli.shared.console import print_help_if_requested
-
     module = __import__(subcommand_module_name(args[0]), fromlist=["main"])
     if print_help_if_requested(args[1:2], module.USAGE):
         return 0
     if _wants_dashboard_lines(args):
-        from sot_tui.cli.printing.agent_list import print_agent_list
-
         return print_agent_list(machine)
     return int(module.main(args[1:], machine))
 
@@ -232,8 +236,6 @@ def _wants_dashboard_lines(args: list[str]) -> bool:
     """Return whether a person runs `list`. Agents and scripts get the protocol's listing, with its addresses."""
     if args not in (["list"], ["list", "--local"]):
         return False
-    from sot_tui.cli.shared.person import is_read_by_person
-
     return is_read_by_person()
 
 
@@ -245,8 +247,6 @@ def _dispatch_command(args: list[str]) -> int:
 def _dispatch_local_command(args: list[str]) -> int:
     if not args or args == [READ_ONLY]:
         return _open_dashboard(readonly=bool(args))
-    from sot_tui.cli.shared.console import print_help_if_requested, print_stderr, write_stdout
-
     if args[0] == "help" and args[1:] and args[1] in VERBS:
         args = [args[1], "--help"]
     verb = args[0]
@@ -257,20 +257,14 @@ def _dispatch_local_command(args: list[str]) -> int:
         if print_help_if_requested(args[1:], module.USAGE, text_after):
             return 0
         if verb != "hook" and _is_run_by_agent():
-            from sot_tui.cli.shared import agent_command
-
             agent_command.prepare(verb)
             if failure := agent_command.explain_certain_failure(args):
                 print_stderr(failure)
                 return 1
         if verb not in NEVER_UPGRADE:
-            from sot_tui.cli import startup
-
             startup.prepare_for_command(verb, is_run_by_agent=_is_run_by_agent())
         return _run_subcommand(module, args)
     if verb in {"-h", "--help", "help", "--help-all"}:
-        from sot_tui.cli.shared.command_overview import format_full_help, format_short_help
-
         # Scripts read the list of commands from --help, so only a terminal gets the short one.
         write_stdout(format_short_help(VERBS) if verb != "--help-all" and os.isatty(1) else format_full_help(VERBS))
         return 0
@@ -292,8 +286,6 @@ def _is_run_by_agent() -> bool:
 
 def _run_subcommand(module: ModuleType, args: list[str]) -> int:
     if _wants_dashboard_lines(args):
-        from sot_tui.cli.printing.agent_list import print_agent_list
-
         return print_agent_list(local_only="--local" in args)
     return int(module.main(args[1:]))
 
@@ -309,47 +301,30 @@ def subcommand_module_name(verb: str) -> str:
 
 def _open_dashboard(*, readonly: bool, on: str = "") -> int:
     if not (os.isatty(0) and os.isatty(1)) and not os.environ.get("TEXTUAL_DRIVER"):
-        from sot_tui.cli.shared.console import print_stderr
-
         print_stderr(
             "sot-tui: the dashboard needs a terminal; `sot-tui list` lists the agents, `sot-tui --help` says more"
         )
         return 2
-    import signal
-
     # Until the dashboard installs its own handlers. A KeyboardInterrupt raised in an import callback would be lost.
     signal.signal(signal.SIGINT, lambda *_: os._exit(INTERRUPTED))
     gc.disable()  # until the first frame is drawn; startup creates little garbage
-    from sot_tui.base import crash_log, start_lock
-    from sot_tui.base.errors import RefusedError, SotError
-    from sot_tui.setup.libraries import describe_library_conflict
-
     reason = describe_library_conflict(pinned_only=True)
     if reason:
         raise RefusedError(reason)
     if not readonly:
-        from sot_tui.cli import startup
-
         startup.prepare_for_dashboard(is_run_by_agent=_is_run_by_agent())
     try:
         with nullcontext() if readonly else start_lock.holding(os.environ):
-            from sot_tui.screens.launch import main as open_dashboard
-
             return open_dashboard(readonly=readonly, on=on) if on else open_dashboard(readonly=readonly)
     except SotError:
         raise
     except Exception as error:  # noqa: BLE001  (any crash, from the first import on)
-        from sot_tui.cli.shared.console import print_stderr
-
         report = crash_log.report_crash(os.environ, error)
         print_stderr(*f"sot-tui: {describe_library_conflict() or report}".splitlines())
         return 1
 
 
 def _report_exception(error: Exception) -> int:
-    from sot_tui.base.errors import SotError, StdoutWriteError, UsageError, describe_error
-    from sot_tui.cli.shared.console import print_stderr
-
     if isinstance(error, StdoutWriteError) and error.quiet:
         return PIPE_CLOSED
     if isinstance(error, SotError):
@@ -360,8 +335,6 @@ def _report_exception(error: Exception) -> int:
         return 1
     if os.environ.get("SOT_TRACEBACK"):
         raise error
-    from sot_tui.setup.libraries import describe_library_conflict
-
     reason = describe_library_conflict() or f"internal error: {type(error).__name__}: {error}"
     print_stderr(f"sot-tui: {reason} (SOT_TRACEBACK=1 shows where)")
     return 1
@@ -393,8 +366,6 @@ def _decode_args_as_utf8(args: list[str]) -> list[str]:
 
 
 def _suggest_similar_command(arg: str) -> str:
-    from difflib import get_close_matches
-
     for guesses, suggestion in _GUESSES.items():
         if arg in guesses:
             return f", perhaps {suggestion}"
@@ -403,7 +374,4 @@ def _suggest_similar_command(arg: str) -> str:
 
 
 def _format_version() -> str:
-    from sot_tui.base.about import get_package_version
-    from sot_tui.comm.home import PROTOCOL_VERSION
-
     return f"sot-tui {get_package_version()}, sot-comm protocol v{PROTOCOL_VERSION}"

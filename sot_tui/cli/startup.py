@@ -4,22 +4,18 @@ The order matters: the home can be migrated only once no older engine uses it. U
 few small reads show, so all other imports are deferred.
 """
 
-# ruff: noqa: PLC0415
-
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 
 from sot_tui.base import about, paths, start_lock
 from sot_tui.base.errors import SotError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.cli.shared.console import print_stderr
 from sot_tui.migrations.home.notes import take_note
 from sot_tui.migrations.home.start import migrate_for_command
-
-if TYPE_CHECKING:
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.client import daemon_lock, endpoints, versions
+lazy from sot_tui.comm.home import CommHome, get_current_comm_home
+lazy from sot_tui.engine.daemon import restart
+lazy from sot_tui.identity import user_check
 
 
 def prepare_for_command(verb: str, *, is_run_by_agent: bool) -> None:
@@ -49,9 +45,6 @@ def _wait_for_starting_engine() -> str | None:
     """Wait for an engine that is starting, unless another one listens. Return a message if it takes too long."""
     if not start_lock.is_held(os.environ):
         return None
-    from sot_tui.client import daemon_lock, endpoints
-    from sot_tui.comm.home import get_current_comm_home
-
     home = get_current_comm_home()
     # An agent is held up only by an engine that is sure to come, such as one that moves to a new build.
     if _is_in_our_terminal() and not daemon_lock.find_current_lock_holder(home, os.environ).pid:
@@ -75,16 +68,11 @@ def _deal_with_older_engine() -> str | None:
         is_being_replaced = os.path.exists(paths.upgrade_marker_path(os.environ))
         if is_current and not is_being_replaced:
             return None
-        from sot_tui.client import daemon_lock, versions
-        from sot_tui.comm.home import get_current_comm_home
-
         home = get_current_comm_home()
         engine = daemon_lock.find_current_lock_holder(home, os.environ)
-        if is_being_replaced or (engine.process_kind == "daemon" and versions.is_left_behind(engine)):
-            from sot_tui.engine.daemon import restart
-
-            if message := restart.upgrade_daemon(home, os.environ):
-                return message
+        needs_upgrade = is_being_replaced or (engine.process_kind == "daemon" and versions.is_left_behind(engine))
+        if needs_upgrade and (message := restart.upgrade_daemon(home, os.environ)):
+            return message
         return _ask_once_for_restart(home)
     except OSError, SotError:
         return None  # no engine has run yet, or the verb reports what is wrong
@@ -92,9 +80,6 @@ def _deal_with_older_engine() -> str | None:
 
 def _ask_once_for_restart(home: CommHome) -> str | None:
     """Return what to restart, if only the user can do that and has not been asked about this process yet."""
-    from sot_tui.client import daemon_lock, versions
-    from sot_tui.identity import user_check
-
     engine = daemon_lock.read_last_lock_holder(home, os.environ)
     # Without a version, it does not prove its pid either, so we must not signal it.
     is_unproven = engine.process_kind in {"daemon", "dashboard"} and not engine.version

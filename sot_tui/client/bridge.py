@@ -5,18 +5,12 @@ bridge closes as soon as either side ends. Nothing is sent until the listener is
 directions are non-blocking, so neither can stall the other.
 """
 
-from __future__ import annotations
-
 import os
 import select
+lazy from _socket import socket
 
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.client import client as wire
-
-if TYPE_CHECKING:
-    from _socket import socket
-
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 CONNECT_SECS = 5.0
 """How long to keep trying while the daemon's accept queue is full."""

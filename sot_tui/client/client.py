@@ -6,26 +6,23 @@ answer; transport errors after it are ignored (RES-06). Nothing is sent until th
 user. Requests are never retried and always have a timeout.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
+from typing import IO, Any, NamedTuple, Protocol
+lazy import _socket
+lazy import select
+lazy import subprocess
+lazy import tempfile
+lazy from _socket import socket
+lazy from subprocess import Popen
 
 from sot_tui.base import jsonline, peers, processes
-from sot_tui.base.clock import read_env_seconds
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple, Protocol
+from sot_tui.base.clock import Clock, read_env_seconds
 from sot_tui.base.program import NO_PROGRAMS_VARIABLE
 from sot_tui.client import endpoints
 from sot_tui.client.endpoints import SshEndpoint
 from sot_tui.comm import frames
-
-if TYPE_CHECKING:
-    from _socket import socket
-    from collections.abc import Iterator, Mapping
-    from subprocess import Popen
-    from typing import IO, Any
-
-    from sot_tui.base.clock import Clock
 
 PROTOCOL = 3
 """The protocol version, on which both sides must agree (docs/reference/socket.md)."""
@@ -394,8 +391,6 @@ def connect_unix_socket(clock: Clock, path: str, deadline: float) -> socket | No
     On failure, nothing was sent.
     """
     # Importing `socket` builds enums of hundreds of constants, which adds half to the interpreter's startup time.
-    import _socket  # noqa: PLC0415  (most verbs never connect)
-
     try:
         connection = _socket.socket(_socket.AF_UNIX, _socket.SOCK_STREAM)
     except PermissionError as error:  # a sandbox forbids sockets
@@ -429,9 +424,6 @@ class _SshTransport:
     """
 
     def __init__(self, clock: Clock, address: SshEndpoint) -> None:
-        import subprocess  # noqa: PLC0415  (only needed for ssh)
-        import tempfile  # noqa: PLC0415  (as above)
-
         # Use a file, because a persistent ssh master connection would keep a pipe open.
         self._stderr = tempfile.TemporaryFile()  # noqa: SIM115  (closed with the bridge)
         try:
@@ -477,8 +469,6 @@ class _SshTransport:
 
     @staticmethod
     def _wait_until_pipe_is_ready(descriptor: int, seconds: float, *, writing: bool) -> None:
-        import select  # noqa: PLC0415  (only needed for ssh)
-
         watched = ([], [descriptor]) if writing else ([descriptor], [])
         readable, writable, _ = select.select(*watched, [], max(0.0, seconds))
         if not readable and not writable:
@@ -501,8 +491,6 @@ def build_ssh_bridge_command(address: SshEndpoint, *, shared: tuple[str, ...]) -
 
 def _ssh_multiplexing_options() -> tuple[str, ...]:
     """Return the ssh options that reuse one connection for later requests, or none if that is unavailable."""
-    import subprocess  # noqa: PLC0415  (only needed for ssh)
-
     folder = os.environ.get("XDG_RUNTIME_DIR", "")
     if not folder:
         return ()

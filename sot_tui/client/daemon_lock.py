@@ -8,22 +8,17 @@ macOS cannot report which process holds this kind of lock. To prove its pid, the
 lock on a second file.
 """
 
-from __future__ import annotations
-
 import os
 import sys
+from collections.abc import Mapping
 from contextlib import suppress
+from typing import NamedTuple
 
 from sot_tui.base import about, paths
 from sot_tui.base.disk import read_first_bytes
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.process_backends import posix_lock
 from sot_tui.comm.mounts import NETWORK_TYPES, find_mount_for_path_cached
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 _MAX_RECORD_BYTES = 4096
 

@@ -6,22 +6,19 @@ warning and is never used. If the user set that endpoint explicitly, there is no
 lookup never falls back to the local daemon.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import stat
 import sys
+from collections.abc import Mapping
+from typing import NamedTuple
+lazy import _socket
+lazy import hashlib
 
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.client import topology
 from sot_tui.client.topology import PLAIN_NAME, NoRouteToMachine
 from sot_tui.comm import names
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 DEFAULT_LABEL = "sot"
 """The label of a daemon that was started without one (docs/reference/socket.md)."""
@@ -94,8 +91,6 @@ def is_engine_listening(home: CommHome, environ: Mapping[str, str]) -> bool:
 
     `find_running_engine` does not connect, so it also finds a socket that is bound but does not listen yet.
     """
-    import _socket  # noqa: PLC0415  (only needed while an engine starts)
-
     path = local_socket_path(home, environ)
     if not _is_socket(home, path):
         return False
@@ -164,8 +159,6 @@ def socket_path_for_label(home: CommHome, environ: Mapping[str, str], label: str
             break
     if len(os.fsencode(path)) <= PATH_LIMIT:
         return path
-    import hashlib  # noqa: PLC0415  (rarely needed)
-
     return f"{short}/{hashlib.sha256(os.fsencode(path)).hexdigest()[:16]}.sock"
 
 
@@ -209,8 +202,6 @@ def _is_stale_socket(path: str) -> bool:
 
     The check uses a datagram socket, so a live daemon sees no connection.
     """
-    import _socket  # noqa: PLC0415  (only needed where a socket exists)
-
     try:
         probe = _socket.socket(_socket.AF_UNIX, _socket.SOCK_DGRAM)
     except PermissionError:  # a sandbox forbids sockets, which proves nothing about the daemon

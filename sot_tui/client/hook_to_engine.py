@@ -5,16 +5,12 @@ redirect the socket, and nothing is sent until the kernel confirms that the list
 daemon lock. See docs/internals/agent-integration.md.
 """
 
-from __future__ import annotations
+from collections.abc import Mapping
+lazy from _socket import socket
 
 from sot_tui.base import paths, peers, processes
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from _socket import socket
-    from collections.abc import Mapping
-
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.client import client, daemon_lock
+lazy from sot_tui.comm.home import CommHome
 
 LINE_BYTES = 1 << 21
 """The size limit for the single line that each side sends: the request, and the hook's output."""
@@ -41,8 +37,6 @@ def find_engine_environ_for_process(pid: int, environ: Mapping[str, str]) -> Map
 
 def connect_to_engine(home: CommHome, environ: Mapping[str, str]) -> socket | None:
     """Connect to the engine's hook socket. Return None unless the listener is verified to be the engine."""
-    from sot_tui.client import client, daemon_lock  # noqa: PLC0415  (most hooks only need the state directory)
-
     path = paths.answer_socket_path(paths.tui_state_folder(environ))
     connection = client.connect_unix_socket(home.clock, path, home.clock.monotonic() + CONNECT_SECS)
     if isinstance(connection, client.NoResponse):

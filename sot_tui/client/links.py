@@ -6,18 +6,13 @@ any refusal other than `not_here`, a timeout, an unknown recipient. A message co
 machine confirmed it. No I/O.
 """
 
-from __future__ import annotations
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any, NamedTuple
 
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
 from sot_tui.client import client as wire, endpoints, topology
 from sot_tui.client.endpoints import SshEndpoint
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping, Sequence
-    from typing import Any
-
-    from sot_tui.client.topology import MachineTopology, NoRouteToMachine
+from sot_tui.client.topology import MachineTopology, NoRouteToMachine
 
 FORWARD_GRACE_SECS = 1.0
 """Extra time, on top of the lock wait, allowed for a forwarded or offered message (RES-08)."""

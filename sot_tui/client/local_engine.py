@@ -1,17 +1,12 @@
 """The client that `sot-tui` subcommands use to talk to the local engine. Every failure raises RefusedError."""
 
-from __future__ import annotations
+from collections.abc import Mapping
+from typing import Any
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.client import client, endpoints, waiting
 from sot_tui.comm import names
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-    from typing import Any
-
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 NO_ENGINE = "no background service runs; open sot-tui, or start one with: sotd run"
 

@@ -5,23 +5,18 @@ the question open. The next attempt then finds the reply already in the asker's 
 answered without sending again.
 """
 
-from __future__ import annotations
-
 import fcntl
 import os
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
+from typing import NamedTuple
 
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.client import routes
 from sot_tui.comm import questions
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.comm.questions import AgentToAgentQuestion, QuestionReply
+from sot_tui.comm.questions import AgentToAgentQuestion, QuestionReply
+lazy from sot_tui.comm.home import CommHome
 
 LOCK_SECS = 20.0
 

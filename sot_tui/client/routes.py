@@ -9,18 +9,14 @@ A send ends in `filed -> @h` or `FAILED -> @h: <reason>`, with no queue and no f
 reported only after the line is flushed, and only for an address that a live session holds.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Mapping
+from typing import NamedTuple
 
 from sot_tui.base.clock import format_timestamp
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import frames, inbox, inbox_lock, mounts, names, registry
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.client import client as wire, endpoints
+lazy from sot_tui.comm.home import CommHome
 
 NO_DAEMON = (
     "no sotd daemon found; `sotd topology relay-endpoint` gave no endpoint for this box, or no sotd is installed"
@@ -120,8 +116,6 @@ def _send_via_daemon(
     If the recipient is in the local registry (`listed`) and a daemon runs on this machine, that daemon is asked.
     Otherwise the request goes to the hub, the daemon that relays messages between machines.
     """
-    from sot_tui.client import client as wire, endpoints  # noqa: PLC0415  (most messages need no daemon)
-
     host = names.get_configured_host_name(environ, home.procs)
     lookup = (endpoints.find_local_daemon_or_hub if listed else endpoints.find_hub)(home, environ, host)
     note = "\n".join(lookup.warnings)

@@ -6,10 +6,10 @@ than strings, booleans and integers are rejected, as in every implementation of 
 and contacts no machine.
 """
 
-from __future__ import annotations
-
 import os
 import re
+from collections.abc import Callable, Mapping
+from typing import Any, NamedTuple
 
 from sot_tui.base import paths, user_input
 from sot_tui.base.config import (
@@ -21,11 +21,6 @@ from sot_tui.base.config import (
 )
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-    from typing import Any
 
 PLAIN_NAME = re.compile(r"[a-z0-9][a-z0-9._-]{0,252}", re.ASCII)
 """The syntax of machine names and ssh targets (docs/reference/socket.md). No host name is longer."""

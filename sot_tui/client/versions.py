@@ -1,15 +1,10 @@
 """Compares this program's build with the running engine's, and says what to restart (docs/internals/engine.md)."""
 
-from __future__ import annotations
+from collections.abc import Mapping
 
 from sot_tui.base import about
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.client import daemon_lock
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 RESTART = "sotd restart"
 REOPEN = "close this dashboard (q) and open it again"

@@ -4,21 +4,15 @@ A person is told what the command waits for, and ends the wait with Ctrl+C. A sc
 Hooks and the protocol's requests have their own bounds, and do not come here.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Mapping
 from contextlib import suppress
+from typing import Any
+lazy import threading
 
 from sot_tui.base import processes
-from sot_tui.base.clock import MAX_ENV_SECS
-from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.clock import MAX_ENV_SECS, Clock
 from sot_tui.client import client
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-    from typing import Any
-
-    from sot_tui.base.clock import Clock
 
 SCRIPT_SECS = 120.0
 """How long a command waits if no person is there to cancel it."""
@@ -61,8 +55,6 @@ class _Notice:
     """Tells the person after a delay that the command still waits."""
 
     def __init__(self, delay_secs: float) -> None:
-        import threading  # noqa: PLC0415  (scripts do not need it)
-
         way_out = "Ctrl+C stops waiting, but does not take the request back"
         self._timer = threading.Timer(delay_secs, _print_wait, (0, way_out))
         self._timer.start()

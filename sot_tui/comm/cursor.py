@@ -10,10 +10,10 @@ Two older formats are accepted: a bare count (FRM-08), and a timestamp. With a t
 line that has a later `ts` (FRM-04).
 """
 
-from __future__ import annotations
+from typing import NamedTuple
+lazy from zlib import crc32
 
 from sot_tui.base.jsonline import decode_leniently_like_jq
-from sot_tui.base.light_typing import NamedTuple
 
 _BIT_REVERSAL = bytes(int(f"{byte:08b}"[::-1], 2) for byte in range(256))
 
@@ -108,8 +108,6 @@ def posix_cksum(data: bytes) -> int:
     POSIX processes each byte's highest bit first and appends the length, while zlib starts at the lowest bit. Reversing
     the bits lets zlib compute it at C speed.
     """
-    from zlib import crc32  # noqa: PLC0415  (not needed when a turn ends without mail)
-
     length = len(data).to_bytes((len(data).bit_length() + 7) // 8, "little")
     crc = crc32((data + length).translate(_BIT_REVERSAL), 0xFFFFFFFF)
     return int(f"{crc:032b}"[::-1], 2)

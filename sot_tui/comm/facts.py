@@ -5,17 +5,11 @@ An entry has six status fields, called facts: `floor` (who started the running t
 The functions are pure and leave unrelated keys unchanged. The caller checks whether a process may use a subcommand.
 """
 
-from __future__ import annotations
-
 from enum import Enum
+from typing import Any, NamedTuple
 
 from sot_tui.base.jsonline import get_str
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from typing import Any
-
-    from sot_tui.base.clock import Timestamp
+lazy from sot_tui.base.clock import Timestamp
 
 FACTS = ("floor", "dialog", "question", "waiting", "done", "note")
 """The entry keys from which the work state is derived. An absent key is unset."""

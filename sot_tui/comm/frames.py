@@ -7,15 +7,10 @@ unread mail only if it is addressed to the inbox's owner and was sent by someone
 (FRM-11), the owner's own messages, and lines whose `to` is missing, not a string, or another address (FRM-12).
 """
 
-from __future__ import annotations
-
 import re
+from typing import Any, NamedTuple
 
 from sot_tui.base.jsonline import StrictJsonError, decode_leniently_like_jq, decode_object, encode_compact
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from typing import Any
 
 PROMPT_COPY = "(prompt)"
 """The `to` of an answer that the inbox's owner has got as a prompt. It is kept for the thread and for `wait`."""

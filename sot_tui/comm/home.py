@@ -6,17 +6,16 @@ missing registry by hard-linking a flushed empty one into place, which cannot ov
 damaged one (WRI-08).
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import stat
 from contextlib import suppress
+from typing import NamedTuple
 
 from sot_tui.base import paths, user_input
 from sot_tui.base.clock import Clock, SystemClock
 from sot_tui.base.disk import FILE_MODE, FOLDER_MODE, Disk
-from sot_tui.base.light_typing import NamedTuple
+from sot_tui.base.paths import home_folder
 from sot_tui.base.process_proof import ProcessInfoProvider, SystemProcessInfo
 
 PROTOCOL_VERSION = 1
@@ -106,8 +105,6 @@ def resolve_comm_home_path(environ: dict[str, str] | os._Environ[str]) -> str:
     if not os.path.isabs(configured):
         configured = user_input.resolve_typed_path(configured, environ)
     if not configured:
-        from sot_tui.base.paths import home_folder  # noqa: PLC0415  (sessions have SOT_COMM_HOME set)
-
         return os.path.join(home_folder(environ), ".sot-comm")
     return configured if os.path.isabs(configured) else os.path.normpath(os.path.join(os.getcwd(), configured))
 

@@ -11,20 +11,15 @@ again later (RDR-04). On any other lock error, they report it and read without t
 computed from the bytes that were read, not from a second read (RDR-03).
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Iterator
 from contextlib import suppress
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import cursor, frames, inbox_lock, mounts, unread_cache
+from sot_tui.comm.cursor import ReadPosition
 from sot_tui.comm.inbox_lock import HeldInboxLock, LockMode
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from sot_tui.comm.cursor import ReadPosition
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 _BACKWARD_BLOCK_BYTES = 1 << 16
 """Block size for scanning backwards for a newline. Most lines are shorter."""

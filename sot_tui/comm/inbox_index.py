@@ -4,27 +4,21 @@ An inbox only grows, so an update reads just the new lines. If the last known li
 or replaced, and is read again. No lock is taken, for the reason given in `inbox_pages`.
 """
 
-from __future__ import annotations
-
 import io
 import os
 import re
 import zlib
 from array import array
 from collections import defaultdict
+from collections.abc import Sequence
 from functools import lru_cache, partial
 from itertools import accumulate
 from math import nan
 
 from sot_tui.base.clock import parse_timestamp
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import cursor, frames, inbox, questions
 from sot_tui.comm.threads import CLOCK_SKEW_SECS, ThreadId, ThreadKind, identify_thread
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 _BLOCK_BYTES = 1 << 18
 _TEXT_KEY = b',"msg":"'

@@ -8,21 +8,16 @@ releases the lock at once if it gets it later.
 Lock files are opened read-write, since NFS needs read access for a shared lock (RDR-02), and are never unlinked.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Mapping
 from contextlib import suppress
 from enum import Enum
+from typing import ClassVar, NamedTuple
+lazy import threading
 
 from sot_tui.base.clock import read_env_seconds
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm.mounts import NFS_MANAGER
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-    from typing import ClassVar
-
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 WRITE_TIMEOUT_VARIABLE = "SOT_INBOX_LOCK_WAIT_SECS"
 """The environment variable for a writer's lock timeout, in seconds (WAI-01)."""
@@ -146,8 +141,6 @@ class _LockWaiterThread:
     """Threads of this process that are still blocked after their deadline."""
 
     def __init__(self, home: CommHome, handle: str, mode: LockMode) -> None:
-        import threading  # noqa: PLC0415  (a free lock needs no thread)
-
         self._home = home
         self._handle = handle
         self._mode = mode

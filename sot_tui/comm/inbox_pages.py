@@ -5,19 +5,14 @@ whether it has been read. No lock is taken, because the results are only informa
 line is gone at the next read. An inbox may have 100,000 lines and a line 10 MB, so each call loads only a bounded part.
 """
 
-from __future__ import annotations
-
 import os
 import sys
+from collections.abc import Callable
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import cursor, inbox
 from sot_tui.comm.inbox import InboxReadFailed
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 MAX_PAGE_BYTES = 1 << 25
 """The most bytes in one page of an inbox, unless a single line is longer. For more, request the previous page."""

@@ -4,21 +4,18 @@ A reclaim marker is a file by which a process claims the right to remove a dead 
 are created by hard link (TAK-02), and read in a way that bypasses NFS caches (RCL-02).
 """
 
-from __future__ import annotations
-
 import errno
 import os
 from enum import Enum
+from typing import NamedTuple
 
 from sot_tui.base.disk import NotRegularFileError, read_first_bytes
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.process_proof import ProcessRecord, build_record_for_this_process, parse_process_record
 from sot_tui.base.race_points import notify_test_of_race_point
 from sot_tui.base.text import sanitize_line
 from sot_tui.comm.mounts import comm_home_guarantees_fresh_reads
+lazy from sot_tui.comm.home import CommHome
 
-if TYPE_CHECKING:
-    from sot_tui.comm.home import CommHome
 MARKER_PREFIX = ".registry.lock.reclaim."
 """The file name prefix of a reclaim marker. The dead process's record follows it (LAY-07)."""
 

@@ -1,10 +1,8 @@
 """Read-only inspection of the registry lock and its reclaim markers."""
 
-from __future__ import annotations
-
 import os
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.process_proof import ProcessRecord, check_process_liveness, is_current_process
 from sot_tui.comm.lock_files import (
     MARKER_PREFIX,
@@ -23,9 +21,7 @@ from sot_tui.comm.lock_messages import (
     format_lock_recovery_advice,
 )
 from sot_tui.comm.registry_lock import is_lock_in_use_by_this_process
-
-if TYPE_CHECKING:
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 
 class RegistryLockSnapshot(NamedTuple):

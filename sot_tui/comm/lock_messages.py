@@ -1,15 +1,11 @@
 """Error messages and recovery advice for the registry lock, worded as protocol rules FLD-01 to FLD-11 require."""
 
-from __future__ import annotations
-
 from enum import Enum
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.process_proof import ProcessLiveness, ProcessRecord
 from sot_tui.comm.lock_files import LockFileContent, LockFileState
-
-if TYPE_CHECKING:
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 RELEASED = "it was released just then"
 

@@ -9,18 +9,14 @@ Writers that use different file lock managers do not exclude each other. So the 
 replaces that file if another machine wrote it.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import sys
 from contextlib import suppress
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.process_proof import UNREADABLE_FIELD
-
-if TYPE_CHECKING:
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 FRESH_READ_TYPES = frozenset({"ext2", "ext3", "ext4", "xfs", "btrfs", "zfs", "f2fs", "tmpfs"})
 """File systems on which a read is always fresh (PRF-04)."""

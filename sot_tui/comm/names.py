@@ -6,18 +6,14 @@ preserved (NAM-03). `<base>` is the project folder's name, limited to 20 charact
 hash of the original is appended (NAM-05).
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Mapping
+lazy import hashlib
+lazy import json
 
 from sot_tui.base import machine_name, user_input
 from sot_tui.base.errors import RefusedError, UsageError
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.base.process_proof import ProcessInfoProvider
+lazy from sot_tui.base.process_proof import ProcessInfoProvider
 
 BASE_LIMIT = 20
 """Maximum characters of a project or parent folder's name in a derived handle (NAM-04)."""
@@ -50,8 +46,6 @@ def is_file_safe_handle(name: str) -> bool:
 
 def format_invalid_handle_error(text: str) -> str:
     """Return the error message for an invalid handle (RES-03), with the text quoted and escaped."""
-    import json  # noqa: PLC0415  (only needed for this error)
-
     if text == NOTICE_SENDER:
         return "that is sot-tui itself, which only sends notices; to reach the user, write to @operator"
     return f"not a handle: {json.dumps(text, ensure_ascii=False)}"
@@ -96,8 +90,6 @@ def sanitize_name_for_handle(name: str, limit: int) -> str:
 
 def short_name_hash(text: str) -> str:
     """Return the first six hex digits of the SHA-256 of a name or path."""
-    import hashlib  # noqa: PLC0415  (only needed for an altered name or the last tier)
-
     return hashlib.sha256(os.fsencode(text)).hexdigest()[:HASH_DIGITS]
 
 

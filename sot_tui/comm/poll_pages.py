@@ -4,12 +4,8 @@ A page contains complete messages. A message that is larger than a page is shown
 read only after its last part.
 """
 
-from __future__ import annotations
-
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
+from collections.abc import Sequence
+from typing import NamedTuple
 
 PAGE_BYTES = 8_000
 """The lowest limit is Codex's, for a model that it does not know: 10,000 bytes of UTF-8.

@@ -6,19 +6,14 @@ lock and marks nothing as read. A file that cannot be read raises UnreadableErro
 "unanswered".
 """
 
-from __future__ import annotations
-
 import re
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
 
 from sot_tui.base.clock import parse_timestamp
 from sot_tui.base.errors import UnreadableError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import frames, inbox, inbox_pages, names
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
-
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 QUESTION = "question"
 ANSWER = "answer"

@@ -6,14 +6,13 @@ the lock, reads the file again, and renames a flushed temp file over it (WRI-01,
 truncates or repairs a registry, and no other module replaces one.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Callable, Mapping
 from contextlib import suppress
+from typing import Any, NamedTuple
 
 from sot_tui.base.clock import format_timestamp, is_last_seen_recent, read_env_seconds
 from sot_tui.base.disk import create_temp_file
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.race_points import notify_test_of_race_point
 from sot_tui.comm.registry_json import (
     Registry as Registry,
@@ -29,12 +28,7 @@ from sot_tui.comm.registry_lock import (
     is_lock_still_held,
     release_registry_lock,
 )
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-    from typing import Any
-
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 RETRY_DELAYS_S = (0.0, 0.1, 0.1)
 """Seconds before each of the three retries of a failed read, about 200 ms in all (WRI-13)."""

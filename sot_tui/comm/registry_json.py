@@ -6,18 +6,13 @@ surrogates. So a writer cannot lose or alter another program's data, and seriali
 Nesting deeper than the daemon's own reader allows is rejected here too, so anything that was read can be written again.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping, MutableMapping
 from json import JSONDecoder
 from json.encoder import encode_basestring
+from typing import Any, NamedTuple, NoReturn
 
 from sot_tui.base.jsonline import MAX_DEPTH, exceeds_nesting_depth
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from typing import Any, NoReturn
 
 _MAX_INTEGER_DIGITS = 4300
 """The longest integer that Python parses. jq and others have no limit."""
@@ -48,13 +43,7 @@ class NumberWithSourceText(float):
         return number
 
 
-if TYPE_CHECKING:
-    _Entries = MutableMapping[str, Any]
-else:
-    _Entries = MutableMapping
-
-
-class RegistryEntries(_Entries):
+class RegistryEntries(MutableMapping[str, Any]):
     """The registry's entries by address, each parsed on first access.
 
     An entry that was accessed may be modified in place and is serialized again. The others are written back verbatim.

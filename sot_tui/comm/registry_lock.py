@@ -10,15 +10,13 @@ unchanged (RCL-02).
 Every failure message says who holds the lock, why it was not removed, and what to do (see `lock_messages`).
 """
 
-from __future__ import annotations
-
 import os
 from _thread import allocate_lock, get_ident
 from contextlib import suppress
 from enum import Enum
+from typing import NamedTuple
 
 from sot_tui.base.clock import read_env_seconds
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.process_proof import ProcessLiveness, ProcessRecord, check_process_liveness, is_current_process
 from sot_tui.base.race_points import notify_test_of_race_point
 from sot_tui.comm.lock_files import (
@@ -41,9 +39,7 @@ from sot_tui.comm.lock_messages import (
     format_advice_for_failed_lock_clear,
     format_lock_failure,
 )
-
-if TYPE_CHECKING:
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 
 class RegistryLockTimeout(Enum):

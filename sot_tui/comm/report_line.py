@@ -4,11 +4,9 @@
 for something else.
 """
 
-from __future__ import annotations
-
 import re
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.base.text import MAX_LINE_CHARS
 from sot_tui.comm.facts import StatusSubcommand
 

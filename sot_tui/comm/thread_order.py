@@ -1,18 +1,13 @@
 """Puts the lines that several inboxes hold of one thread in order. No I/O."""
 
-from __future__ import annotations
-
 from array import array
 from bisect import bisect_right
+from collections.abc import Iterable, Sequence
 from itertools import chain
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import threads
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
-
-    from sot_tui.comm.inbox_index import InboxIndex
+lazy from sot_tui.comm.inbox_index import InboxIndex
 
 
 class IndexedLine(NamedTuple):

@@ -3,18 +3,12 @@
 The user reads a thread as a "conversation". The code keeps that word for an agent's transcript.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections import defaultdict, deque
+from collections.abc import Callable, Hashable, Iterable
 from enum import Enum
 from operator import itemgetter
-
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Hashable, Iterable
-
+from typing import NamedTuple
 
 CLOCK_SKEW_SECS = 86400.0
 """A time further in the future is ignored. It would put all of its sender's later messages at their thread's end."""

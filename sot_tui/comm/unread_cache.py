@@ -5,12 +5,9 @@ three things are unchanged: the file's identity, the stored cursor, and the last
 in memory only. On a miss, everything is counted again.
 """
 
-from __future__ import annotations
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 TAIL_BYTES = 1 << 16
 """How many bytes before the end of a count are compared. Smaller inboxes are not cached."""

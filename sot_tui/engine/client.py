@@ -5,9 +5,8 @@ notification carries no data: a listener reads `fleet`. An expected failure, suc
 a result and not an exception. Everything in `engine/command_types/` is exported from here.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Protocol
+from collections.abc import Callable, Collection
+from typing import Protocol
 
 from sot_tui.engine.command_types.answers import *  # noqa: F403
 from sot_tui.engine.command_types.checks import *  # noqa: F403
@@ -38,17 +37,13 @@ from sot_tui.engine.terminals.terminal_values import (
     ScrollbackPage as ScrollbackPage,
     TerminalSnapshot as TerminalSnapshot,
 )
+lazy from sot_tui.engine.terminals.capsule.capsule_client import CapsuleClient
+lazy from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.wake.cells import Cell as Cell
+lazy from sot_tui.wake.terminal import ScreenSnapshot
 
-if TYPE_CHECKING:
-    from collections.abc import Callable, Collection
-
-    from sot_tui.engine.terminals.capsule.capsule_client import CapsuleClient
-    from sot_tui.fleet.values.fleet import Fleet
-    from sot_tui.wake.cells import Cell as Cell
-    from sot_tui.wake.terminal import ScreenSnapshot
-
-    type TerminalViewer = CapsuleClient
-    """A live view of an agent's terminal: its screen and input. Requests raise once the terminal is gone."""
+type TerminalViewer = CapsuleClient
+"""A live view of an agent's terminal: its screen and input. Requests raise once the terminal is gone."""
 
 
 @frozen

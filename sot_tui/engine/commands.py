@@ -4,18 +4,13 @@ Commands are declared in `engine/command_types/`. Each handler is defined in the
 `engine/prompts/`, and uses `@command_handler`. `engine/service.py` imports those modules.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Any, NamedTuple
+from collections.abc import Awaitable, Callable
+from typing import Any, NamedTuple
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine import event_log
 from sot_tui.engine.client import IN_PROCESS, Command, CommandOrigin, EventTopic
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
-    from sot_tui.engine.core import EngineCore
+lazy from sot_tui.engine.core import EngineCore
 
 
 class CommandHandler(NamedTuple):

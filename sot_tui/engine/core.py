@@ -4,14 +4,13 @@ The fleet is the snapshot of all agents. It changes only through `update_fleet` 
 a copy of its own.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import AsyncExitStack, contextmanager
 from functools import cached_property
 from inspect import iscoroutinefunction
 from threading import get_ident
-from typing import TYPE_CHECKING, Any, NamedTuple, cast
+from typing import Any, NamedTuple, cast
 
 from sot_tui.base.config import SettingsFile
 from sot_tui.comm import registry_lock
@@ -26,14 +25,9 @@ from sot_tui.engine.fleet_events import (
     apply_event_to_fleet,
 )
 from sot_tui.engine.turns.events import TurnEvents
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Mapping
-
-    from sot_tui.base.process_proof import ProcessRecord
-    from sot_tui.comm.home import CommHome
-    from sot_tui.fleet.values.fleet import Fleet
-
+lazy from sot_tui.base.process_proof import ProcessRecord
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 SHUTDOWN_SECS = 3.0
 """How long a stopping engine waits for a write in progress."""

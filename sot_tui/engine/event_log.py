@@ -5,10 +5,9 @@ lines stay in memory, and all are appended to a private file under the state roo
 are plain text, never markup.
 """
 
-from __future__ import annotations
-
 from collections import deque
-from typing import TYPE_CHECKING, Any, NamedTuple
+from collections.abc import Iterable, Mapping
+from typing import Any, NamedTuple
 
 from sot_tui.base import log_file, paths
 from sot_tui.base.clock import format_age, format_timestamp
@@ -39,12 +38,8 @@ from sot_tui.engine.fleet_events import (
 )
 from sot_tui.fleet.values.registry import RegistryReadStatus
 from sot_tui.fleet.values.registry_lock import RegistryLockPhase
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 MEMORY_LINES = 2000
 """How many lines are kept in memory. Also limits the unwritten lines while the disk is failing."""

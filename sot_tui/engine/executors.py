@@ -6,17 +6,13 @@ that waiting for one lock blocks nothing else. Work in a thread cannot be cancel
 work runs on until its own timeout.
 """
 
-from __future__ import annotations
-
 import asyncio
 import queue
 import threading
+from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Protocol
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
+from typing import Protocol
 
 
 class ThreadRunner(Protocol):

@@ -4,16 +4,12 @@ A feature registers its command handlers with `engine/commands.py`, and reaches 
 Services start in no particular order, so each waits for what it needs.
 """
 
-from __future__ import annotations
+from collections.abc import Awaitable, Callable
+from typing import NamedTuple
 
-from typing import TYPE_CHECKING, NamedTuple
+lazy from sot_tui.engine.core import EngineCore
 
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
-    from sot_tui.engine.core import EngineCore
-
-    RunService = Callable[[EngineCore, Callable[[], None]], Awaitable[None]]
+type RunService = Callable[[EngineCore, Callable[[], None]], Awaitable[None]]
 
 
 class ServiceSpec(NamedTuple):

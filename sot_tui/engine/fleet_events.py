@@ -6,11 +6,9 @@ and calls the listeners. If the registry is unreadable, the fleet keeps the agen
 the time of that read (WRI-11).
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from types import MappingProxyType
-from typing import TYPE_CHECKING, Any, assert_never
+from typing import Any, assert_never
 
 from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.fleet.values.engine import EngineRole, ServiceFailure
@@ -22,10 +20,8 @@ from sot_tui.fleet.values.registry_lock import (
     RegistryLockState,
     update_lock_state_from_inspection,
 )
-
-if TYPE_CHECKING:
-    from sot_tui.engine.command_types.events import EventTopic
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.engine.command_types.events import EventTopic
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 
 @frozen

@@ -5,8 +5,6 @@ The `watchfiles` thread loops: it sleeps one step, calls `stop_event.is_set()`, 
 short. Without inotify, as on macOS, `is_set` lengthens the step once the folders have been quiet for a while.
 """
 
-from __future__ import annotations
-
 import asyncio
 import ctypes
 import os
@@ -14,16 +12,13 @@ import select
 import sys
 import threading
 import time
+from collections.abc import AsyncGenerator, Callable, Collection
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
-from typing import TYPE_CHECKING
+
+lazy from watchfiles import Change, watch
 
 from sot_tui.base import real_paths
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, Callable, Collection
-
-    from watchfiles import Change
 
 REPORTS_OPEN_FILES = sys.platform == "linux"
 """Whether a write is reported while the file is still open. FSEvents on macOS waits until it is closed."""
@@ -117,8 +112,6 @@ async def watch_folders(
     Continuous changes are batched for at most `debounce_ms`. `step_ms` is the polling step where inotify is
     unavailable. Paths are spelled as in `folders`, although macOS reports real ones (`/private/var` for `/var`).
     """
-    from watchfiles import watch  # noqa: PLC0415  (not needed to draw the first list)
-
     spellings: dict[str, list[str]] = {}
     for folder in folders:
         spellings.setdefault(real_paths.realpath_with_on_disk_case(folder), []).append(folder)

@@ -1,10 +1,8 @@
 """Brings the fleet up to date for a command, so that a script sees what it has just written."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Collection
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine.checks.merged_tasks import MergedTaskTracker
@@ -18,11 +16,7 @@ from sot_tui.engine.planned.proposals import ProposalStore
 from sot_tui.engine.pulls.polling import PullRequestPoller
 from sot_tui.engine.sessions.session_watch import create_session_watcher
 from sot_tui.engine.terminals.services import TerminalServices
-
-if TYPE_CHECKING:
-    from collections.abc import Collection
-
-    from sot_tui.engine.core import EngineCore
+lazy from sot_tui.engine.core import EngineCore
 
 PATIENCE_SECS = 3.0
 """How long a command waits for a service that is slow or has failed. It then gets what the dashboard shows."""

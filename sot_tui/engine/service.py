@@ -4,12 +4,12 @@ Every read and write runs in a named thread; the event loop does no disk I/O. An
 reads, and writes nothing at all.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable, Collection, Mapping
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Self
+from typing import Self
+lazy from types import TracebackType
 
 from sot_tui.base import about, config, paths, start_lock
 from sot_tui.base.errors import SotError
@@ -19,7 +19,7 @@ from sot_tui.engine import event_log, refreshing
 from sot_tui.engine.answers import away, commands as answer_commands, identical, services as answer_services
 from sot_tui.engine.checks import commands as check_commands
 from sot_tui.engine.checks.absence import AbsenceTracker
-from sot_tui.engine.client import IN_PROCESS, Command, CommandOrigin, EventTopic, TerminalUnavailable
+from sot_tui.engine.client import IN_PROCESS, Command, CommandOrigin, EventTopic, TerminalUnavailable, TerminalViewer
 from sot_tui.engine.comm import commands as home_commands
 from sot_tui.engine.comm.heartbeats import RegistryHeartbeatSender
 from sot_tui.engine.comm.home_scan import MessageFolderScanner
@@ -61,17 +61,11 @@ from sot_tui.fleet import snoozes
 from sot_tui.fleet.values.engine import EngineRole
 from sot_tui.fleet.values.fleet import Fleet
 from sot_tui.identity import ancestry
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Collection, Mapping
-    from types import TracebackType
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.engine.client import TerminalViewer
-    from sot_tui.engine.control_socket.server import ControlServer
-    from sot_tui.engine.mail.hub_link import HubLink
-    from sot_tui.engine.terminals.row_manager import RowManager
-
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.engine.control_socket.server import ControlServer, ControlServerConfig
+lazy from sot_tui.engine.mail.hub_link import HubLink
+lazy from sot_tui.engine.terminals.open_terminal import open_terminal_viewer
+lazy from sot_tui.engine.terminals.row_manager import RowManager
 
 FEATURES = (
     attaching,
@@ -278,8 +272,6 @@ class Engine:
 
     async def open_viewer(self, row: str) -> TerminalViewer | TerminalUnavailable:
         """Open a live view of a terminal. It connects to the terminal's process, bypassing the engine."""
-        from sot_tui.engine.terminals.open_terminal import open_terminal_viewer  # noqa: PLC0415  (not needed to draw the first list)
-
         return await open_terminal_viewer(self._home.disk, self._environ, row, self.core.pool.run)
 
     # -- hosting -----------------------------------------------------------------------------------------------------
@@ -396,8 +388,6 @@ class Engine:
         It first waits for the agent terminals to load, because requests about mail addresses depend on them.
         """
         rows = await self._terminals.wait_for_rows()
-        from sot_tui.engine.control_socket.server import ControlServer, ControlServerConfig  # noqa: PLC0415  (not needed for the first list; no client connects earlier)
-
         site = ControlServerConfig(
             self._home, self._environ, self.fleet.host, self._hosting.path, about.get_package_version()
         )
@@ -434,8 +424,6 @@ class Engine:
         The connection is made only if this machine needs one.
         """
         await self._scanner.wait_briefly_for_first_scan()
-        from sot_tui.engine.mail.hub_link import HubLink  # noqa: PLC0415  (not needed to draw the first list)
-
         if self._link is None:
             self._link = HubLink(
                 self._home,

@@ -5,18 +5,12 @@ and its error is part of the engine's published state until it recovers. No task
 dashboard down.
 """
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING
+from collections.abc import Awaitable, Callable
 
 from sot_tui.base.errors import SotError, describe_error
 from sot_tui.engine.fleet_events import FleetEvent, ServiceFailed, ServiceRecovered
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
-    from sot_tui.base.clock import Clock
+lazy from sot_tui.base.clock import Clock
 
 FIRST_BACKOFF_SECS = 0.5
 """Seconds before the first restart of a service. Each consecutive failure doubles the delay."""

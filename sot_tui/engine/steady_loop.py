@@ -7,8 +7,6 @@ Without that, an engine that was suspended or starved would find every deadline 
     second 20    the engine continues; on this loop it is second 0.5, so the answer is read in time
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 import selectors

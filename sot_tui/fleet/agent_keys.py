@@ -3,16 +3,11 @@
 An address contains no colon, and every other key does.
 """
 
-from __future__ import annotations
-
 from sot_tui.agents import catalog
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import short_hash
 from sot_tui.fleet.terminals import agent_kind_in_terminal
-
-if TYPE_CHECKING:
-    from sot_tui.agents.sessions.session import Session
-    from sot_tui.fleet.values.terminals import RowSnapshot
+lazy from sot_tui.agents.sessions.session import Session
+lazy from sot_tui.fleet.values.terminals import RowSnapshot
 
 PLUGIN = "plugin"
 SERVER = "server"

@@ -1,48 +1,41 @@
 """Defines `AgentView`: all that is known about one agent. `fleet/roster.py` builds them. No I/O."""
 
-from __future__ import annotations
-
 import os
 from functools import cached_property
+from typing import NamedTuple
 
 from sot_tui.agents import catalog
 from sot_tui.agents.report import ASKED, BLOCKED, DONE, IDLE, NO_REPORT, REPORT, SETTING_UP, StatusReport
 from sot_tui.agents.sessions.seen_turns import has_only_read_mail
 from sot_tui.agents.sessions.session import BY_SERVER, Session
 from sot_tui.base.clock import is_last_seen_recent
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet import agent_keys, async_questions
 from sot_tui.fleet.evidence import (
     NO_ENTRY,
     NO_SESSION,
     AgentStateInputs,
     AwaitedAnswer,
+    DerivedAgentState,
     Moment,
     derive_agent_state,
     derive_task_state,
 )
 from sot_tui.fleet.terminals import agent_kind_in_terminal, describe_how_program_ended
 from sot_tui.fleet.turns.values import NO_TURN, AgentTurn
-from sot_tui.fleet.values.mail import MAIL_SECS
-from sot_tui.fleet.values.requests import KEYS, NON_BLOCKING
+from sot_tui.fleet.values.mail import MAIL_SECS, InboxSummary, PeerQuestion
+from sot_tui.fleet.values.requests import KEYS, NON_BLOCKING, PendingAgentRequest
 from sot_tui.fleet.values.states import State
 from sot_tui.fleet.values.terminals import RowSnapshot
-
-if TYPE_CHECKING:
-    from sot_tui.agents.sessions.handle_links import HandleSessionLink
-    from sot_tui.fleet.evidence import DerivedAgentState
-    from sot_tui.fleet.lifecycle.records import StartedTask
-    from sot_tui.fleet.planned.proposals import Proposal
-    from sot_tui.fleet.planned.values import PlannedTask
-    from sot_tui.fleet.values.attention import AgentStateWhenSnoozed
-    from sot_tui.fleet.values.mail import InboxSummary, PeerQuestion
-    from sot_tui.fleet.values.prompts import PromptQueue
-    from sot_tui.fleet.values.registry import RegistryEntry
-    from sot_tui.fleet.values.requests import PendingAgentRequest
-    from sot_tui.git.checks.check import WorkCheck
-    from sot_tui.git.decisions.decisions import Decision
-    from sot_tui.git.pulls.values import PullRequestStatus
-
+lazy from sot_tui.agents.sessions.handle_links import HandleSessionLink
+lazy from sot_tui.fleet.lifecycle.records import StartedTask
+lazy from sot_tui.fleet.planned.proposals import Proposal
+lazy from sot_tui.fleet.planned.values import PlannedTask
+lazy from sot_tui.fleet.values.attention import AgentStateWhenSnoozed
+lazy from sot_tui.fleet.values.prompts import PromptQueue
+lazy from sot_tui.fleet.values.registry import RegistryEntry
+lazy from sot_tui.git.checks.check import WorkCheck
+lazy from sot_tui.git.decisions.decisions import Decision
+lazy from sot_tui.git.pulls.values import PullRequestStatus
 
 OWN_TIMER_SECS = 240.0
 """How long after a limit's reset we rely on the agent's own timer. Claude Code's takes about 90 s."""

@@ -4,18 +4,18 @@ States and reasons for needing the user come from the roster, as they do for the
 an unknown value is null, and so is a count that failed (never 0).
 """
 
-from __future__ import annotations
+from typing import Any
 
 from sot_tui.base.clock import format_timestamp
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet import explanation, labels, usage
 from sot_tui.fleet.checks.current import get_check_to_show
 from sot_tui.fleet.checks.wording import check_as_json
-from sot_tui.fleet.lifecycle.phases import UNKNOWN_PHASE
+from sot_tui.fleet.lifecycle.phases import UNKNOWN_PHASE, TaskStatus
 from sot_tui.fleet.lifecycle.status import get_task_status, is_phase_unknown
 from sot_tui.fleet.planned.conditions import format_condition
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import (
+    AttentionItem,
     collect_attention_items,
     compute_dashboard_header_counts,
     get_reason_agent_needs_user,
@@ -27,18 +27,12 @@ from sot_tui.fleet.status.reviews import review_as_json
 from sot_tui.fleet.terminals import get_terminal_program_name
 from sot_tui.fleet.values.mail import InboxSummary, MailCountStatus
 from sot_tui.fleet.values.registry_lock import RegistryLockPhase, RegistryLockState
-
-if TYPE_CHECKING:
-    from typing import Any
-
-    from sot_tui.agents.sessions.session import Session
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.lifecycle.phases import TaskStatus
-    from sot_tui.fleet.planned.values import PlannedTask
-    from sot_tui.fleet.status.attention import AttentionItem
-    from sot_tui.fleet.user_marks import UserMarks
-    from sot_tui.fleet.values.fleet import Fleet
-    from sot_tui.fleet.values.terminals import RowSnapshot
+lazy from sot_tui.agents.sessions.session import Session
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.planned.values import PlannedTask
+lazy from sot_tui.fleet.user_marks import UserMarks
+lazy from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.fleet.values.terminals import RowSnapshot
 
 _VERSION_LIMIT = 1 << 53
 """Larger integers lose precision in many JSON parsers, and are not valid protocol versions."""

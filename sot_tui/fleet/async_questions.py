@@ -1,18 +1,13 @@
 """Lists the questions that an agent has asked with its own tool, without waiting, like its other requests. No I/O."""
 
-from __future__ import annotations
-
 from sot_tui.agents import catalog
 from sot_tui.agents.channels.effects import ALLOW_ONCE, DENY
 from sot_tui.agents.channels.request_form import MAX_CHARS, MAX_OPTIONS, NO, OWN_WORDS, PERMISSION, QUESTION, YES
 from sot_tui.agents.transcripts.summaries.wording import markdown_to_one_line
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import short_hash
 from sot_tui.fleet.values.requests import PROMPT, PendingAgentRequest
-
-if TYPE_CHECKING:
-    from sot_tui.agents.sessions.session import AsyncQuestion, Session
-    from sot_tui.fleet.planned.proposals import Proposal
+lazy from sot_tui.agents.sessions.session import AsyncQuestion, Session
+lazy from sot_tui.fleet.planned.proposals import Proposal
 
 
 def convert_to_request(session: Session, question: AsyncQuestion) -> PendingAgentRequest:

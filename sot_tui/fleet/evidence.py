@@ -11,7 +11,7 @@ When sources disagree, status reports that the agent sends to its terminal win, 
 its screen. No I/O: the current time is an argument.
 """
 
-from __future__ import annotations
+from typing import NamedTuple
 
 from sot_tui.agents import catalog, limit_messages
 from sot_tui.agents.report import (
@@ -37,15 +37,12 @@ from sot_tui.agents.sessions.usage import NO_USAGE, SessionUsage
 from sot_tui.agents.talk.poll_command import may_need_no_question
 from sot_tui.agents.transcripts.summaries import endings
 from sot_tui.base.clock import CLOCK_SLACK_SECS, is_last_seen_recent, parse_timestamp
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm.report_line import find_report
 from sot_tui.fleet.planned.conditions import DAY_SECS
 from sot_tui.fleet.values.registry import RegistryEntry
 from sot_tui.fleet.values.requests import MAIL, PendingAgentRequest
 from sot_tui.fleet.values.states import DOUBT_SECS, State
-
-if TYPE_CHECKING:
-    from sot_tui.fleet.planned.values import PlannedTask
+lazy from sot_tui.fleet.planned.values import PlannedTask
 
 COMMAND_SECS = 600.0
 """How long a background command counts as work. An older one is assumed to be a server or to hang."""

@@ -1,12 +1,11 @@
 """Builds the text that explains why an agent is shown in its state: which source said so, and when. No I/O."""
 
-from __future__ import annotations
-
 import time
+from collections.abc import Iterable
+from typing import NamedTuple
 
 from sot_tui.agents import catalog, report
 from sot_tui.base.clock import CLOCK_SLACK_SECS, format_age, parse_timestamp
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import facts
 from sot_tui.fleet import notice_policy, usage
 from sot_tui.fleet.evidence import NONE, PROCESS, DerivedAgentState
@@ -19,13 +18,9 @@ from sot_tui.fleet.terminals import describe_how_program_ended, get_terminal_pro
 from sot_tui.fleet.values.mail import InboxSummary, MailCountStatus, MailNoticeFailure
 from sot_tui.fleet.values.requests import MAIL, PROMPT
 from sot_tui.fleet.values.states import State
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from sot_tui.agents.sessions.session import Session
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.agents.sessions.session import Session
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 _TIME_FORMAT = "%H:%M:%S"
 

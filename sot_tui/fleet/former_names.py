@@ -7,21 +7,16 @@ Data under an old path is migrated only after the user symlinks that path to the
 just be another mail folder on an unmounted disk. Until then, the user is shown how to create that link.
 """
 
-from __future__ import annotations
-
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
+lazy from hashlib import sha256
 
 from sot_tui.base import config, jsonline, paths
 from sot_tui.base.json_file import JsonFile, stored_as
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.program import shell_quote
 from sot_tui.comm import registry
 from sot_tui.fleet import snoozes, unopened_mail
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
-
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 FINDING_LABEL = "left behind"
 HOME_FILE = "comm-home"
@@ -191,8 +186,6 @@ def _get_redirect_if_mail_folder_moved(home: CommHome, state: str, old: str) -> 
 
 def get_mail_folder_redirect_path(state: str, old: str) -> str:
     """Return the path of the symlink that records where a comm home has moved."""
-    from hashlib import sha256  # noqa: PLC0415  (only after a move)
-
     return f"{state}/moved-{sha256(old.encode(errors='backslashreplace')).hexdigest()[:16]}"
 
 

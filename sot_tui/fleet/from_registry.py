@@ -3,26 +3,20 @@
 The dashboard shows it during startup. Full snapshots start from it and add the other sources.
 """
 
-from __future__ import annotations
-
+from collections.abc import Mapping
 from types import MappingProxyType
+from typing import Any, NamedTuple
 
 from sot_tui.base.errors import RefusedError, SotError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.client import endpoints
 from sot_tui.comm import facts, names, registry
+from sot_tui.comm.registry import Registry
 from sot_tui.fleet import snoozes
 from sot_tui.fleet.values.fleet import Fleet
 from sot_tui.fleet.values.registry import RegistryEntry, RegistryReadResult, RegistryReadStatus
 from sot_tui.fleet.values.states import State
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-    from typing import Any
-
-    from sot_tui.base.config import Config
-    from sot_tui.comm.home import CommHome
-    from sot_tui.comm.registry import Registry
+lazy from sot_tui.base.config import Config
+lazy from sot_tui.comm.home import CommHome
 
 REGISTRY_UNREADABLE = "FAILED: the registry could not be read; nothing was listed"
 """The error message for an unreadable registry."""

@@ -1,13 +1,7 @@
 """A cache for functions of a fleet or one of its mappings. Those cannot be hashed, so `lru_cache` does not apply."""
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from functools import wraps
-
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 
 def cache_last_result[Snapshot, Result](function: Callable[[Snapshot], Result]) -> Callable[[Snapshot], Result]:

@@ -6,17 +6,16 @@ parent folder, the machine (`shop@atlas`) or a suffix (`shop~codex`) is added. T
 because a number would pass to another agent when one ends.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections import Counter
+from collections.abc import Callable, Iterable, Mapping
 from functools import lru_cache
 from itertools import chain
+from typing import NamedTuple
 
 from sot_tui.agents import catalog
 from sot_tui.agents.sessions.session import BY_SERVER
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.paths import split_worktree_path
 from sot_tui.comm import names
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
@@ -24,12 +23,8 @@ from sot_tui.fleet.identity_cache import cache_last_result
 from sot_tui.fleet.machine_keys import prefix_key_with_machine, split_machine_and_key
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.user_marks import CONVERSATION, AgentAnnotations, UserMarks
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Mapping
-
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 YOU = "You"
 SEPARATOR = " · "

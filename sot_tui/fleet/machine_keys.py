@@ -1,7 +1,5 @@
 """Keys that tell the agents of several machines apart: `@atlas/KEY` on the machine atlas, plain `KEY` on this one."""
 
-from __future__ import annotations
-
 import re
 
 

@@ -5,18 +5,13 @@ reason with its start time. A file that the daemon has not refreshed for a few o
 The file is informational only, and is not part of the mail folder.
 """
 
-from __future__ import annotations
+from collections.abc import Mapping
 
 from sot_tui.base import paths
 from sot_tui.base.json_file import JsonFile
 from sot_tui.base.json_values import decode_stored_or_none, encode_value
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.values.mail import MailNoticeFailure
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 FILE_LIMIT = 1 << 20
 """The maximum file size in bytes. One reason takes about 100."""

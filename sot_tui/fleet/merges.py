@@ -1,16 +1,12 @@
 """The state of queued, running and finished merges, as dashboards see it. No I/O."""
 
-from __future__ import annotations
-
+from collections.abc import Iterable, Mapping
 from enum import Enum
+from typing import NamedTuple
 
-from sot_tui.agents.sessions.turn_mark import TurnMark  # noqa: TC001  (decoding uses it)
+from sot_tui.agents.sessions.turn_mark import TurnMark
 from sot_tui.base.json_values import json_keys, none_as_zero
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.git.checks.check import WorkCheck  # noqa: TC001  (the decoder reads annotations)
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
+from sot_tui.git.checks.check import WorkCheck
 
 UNDOING = "Undoing"
 """Begins the text of a merge while it is being undone. That is only published, and never stored."""

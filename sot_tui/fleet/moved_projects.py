@@ -1,16 +1,12 @@
 """Notices that the project in a folder was renamed or moved, and names the command that finds its tasks again."""
 
-from __future__ import annotations
-
 import os
+from collections.abc import Mapping
+from typing import NamedTuple
 
 from sot_tui.base import paths
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.program import shell_quote
 from sot_tui.git.outcomes.known_repositories import find_former_location
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
 
 
 class ProjectMove(NamedTuple):

@@ -3,33 +3,26 @@
 Each item has an id, its full text and its possible answers.
 """
 
-from __future__ import annotations
-
 import os
 import re
+from collections.abc import Mapping, Sequence
+from typing import Any
 
 from sot_tui.agents.channels.effects import CHOICE, classify_option_effect_by_label
 from sot_tui.agents.channels.request_form import OWN_WORDS, QUESTION
 from sot_tui.base.clock import format_timestamp
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import short_hash
 from sot_tui.fleet import explanation, labels
 from sot_tui.fleet.checks.current import get_current_check
 from sot_tui.fleet.checks.wording import describe_check_in_full, needs_a_look
 from sot_tui.fleet.lifecycle.status import get_task_status
 from sot_tui.fleet.roster import get_roster
-from sot_tui.fleet.status.attention import AttentionReason, collect_attention_items
+from sot_tui.fleet.status.attention import AttentionItem, AttentionReason, collect_attention_items
 from sot_tui.fleet.status.display import build_display_status
 from sot_tui.fleet.terminals import get_terminal_program_name
 from sot_tui.fleet.values.requests import MAIL, NON_BLOCKING, PROMPT, PendingAgentRequest
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
-    from typing import Any
-
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.status.attention import AttentionItem
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 TERMINAL = ""
 """The answer channel of a request whose hook has exited: it can only be answered in the agent's own dialog."""

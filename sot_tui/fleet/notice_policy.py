@@ -5,19 +5,14 @@ the agent program's own mechanism is used: a file that it watches, its server or
 fallback when the line cannot be typed. An agent with a server is also told within a running turn.
 """
 
-from __future__ import annotations
-
 from sot_tui.agents import catalog
 from sot_tui.agents.report import BLOCKED, ERROR, IDLE, WORKING
 from sot_tui.agents.sessions.session import BY_QUEUE, BY_SERVER, BY_SIGNAL_FILE, INTERRUPTED, Session
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values.states import BETWEEN_TURNS, State
-
-if TYPE_CHECKING:
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values.fleet import Fleet
-    from sot_tui.fleet.values.mail import MailNoticeFailure
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.fleet.values.mail import MailNoticeFailure
 
 FALLBACK_AFTER_SECS = 60.0
 

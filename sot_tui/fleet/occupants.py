@@ -1,19 +1,13 @@
 """Lists which agents work in which folder, and whether they are busy. No I/O."""
 
-from __future__ import annotations
+from collections.abc import Mapping
 
 from sot_tui.agents.occupant import AgentOrShellInFolder
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.checks.current import has_ended_with_question
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.turns.last_turn import mark_present
 from sot_tui.fleet.values.states import State
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.fleet.values.fleet import Fleet
-
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 _AT_REST = frozenset({State.DONE, State.IDLE, State.ERROR, State.ENDED, State.STALE})
 

@@ -4,21 +4,16 @@ A question does not also count as a new message, because the agent list already 
 user.
 """
 
-from __future__ import annotations
+from collections.abc import Collection, Container, Iterable, Sequence
 
 from sot_tui.agents.channels.request_form import OWN_WORDS, QUESTION
 from sot_tui.base.errors import UnreadableError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import questions
 from sot_tui.fleet import opened_mail
 from sot_tui.fleet.values.mail import InboxSummary, MailCountStatus
 from sot_tui.fleet.values.requests import MAIL, PendingAgentRequest
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Container, Iterable, Sequence
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.fleet.unopened_mail import UnopenedMessage
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.fleet.unopened_mail import UnopenedMessage
 
 
 def complete_user_summary(

@@ -4,21 +4,16 @@ The user reads one conversation at a time, but their inbox has one cursor, which
 So a message can be opened although the cursor is still before it. Such a message is no longer news.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import re
+from collections.abc import Collection, Iterable
 from contextlib import suppress
+from typing import NamedTuple
 
 from sot_tui.base.errors import UnreadableError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import cursor, frames, inbox, names
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Iterable
-
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 _FILE_BYTES = 1 << 23
 _MAX_LINE_DIGITS = 18

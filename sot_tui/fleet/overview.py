@@ -4,15 +4,14 @@ Agents that need the user come first: questions and failures, oldest first, then
 by their phases. They and the rest are sorted by project, so that entries do not move when their summary or age changes.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections import Counter
+from collections.abc import Iterable, Mapping, Sequence
 from enum import IntEnum
 from operator import attrgetter
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet import labels
 from sot_tui.fleet.checks.current import get_current_check, has_ended_with_question
 from sot_tui.fleet.identity_cache import cache_last_result
@@ -28,13 +27,9 @@ from sot_tui.fleet.values.registry import RegistryReadStatus
 from sot_tui.fleet.values.states import State
 from sot_tui.git.checks.check import CheckState, WorkCheck
 from sot_tui.git.decisions.decisions import Decision
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping, Sequence
-
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.user_marks import AgentAnnotations, UserMarks
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.user_marks import AgentAnnotations, UserMarks
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 STATE_LABELS = {
     State.BLOCKED: "Asking",

@@ -5,19 +5,15 @@ has no timestamps, so a lock's age counts from the first scan that saw it. Locks
 systems, on other machines or in other pid namespaces; the result says which of these limits apply.
 """
 
-from __future__ import annotations
-
 import os
 import sys
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.process_backends import procfs
 from sot_tui.base.process_backends.lock_table import KernelLockEntry, parse_proc_locks
 from sot_tui.base.process_proof import UNREADABLE_FIELD
 from sot_tui.comm.mounts import FRESH_READ_TYPES, NETWORK_TYPES, Mount, find_mount_for_path_cached
-
-if TYPE_CHECKING:
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 PROC_LOCKS = procfs.LOCKS
 FIRST_PID_NAMESPACE = "4026531836"

@@ -1,21 +1,15 @@
 """The prompt queues on disk: `tui/prompts.json`. The engine writes it; commands only read it."""
 
-from __future__ import annotations
-
+from collections.abc import Mapping
 from types import MappingProxyType
+from typing import Any, NamedTuple
 
 from sot_tui.base import paths
 from sot_tui.base.json_file import JsonFile
 from sot_tui.base.json_values import decode_stored, encode_value, json_keys, none_as_zero
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.planned.conditions import NOW, StartCondition
 from sot_tui.fleet.values.prompts import Continuation, PromptQueue, QueuedPrompt, SentPrompt
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-    from typing import Any
-
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 BY_USER = "user"
 AGENT_ENDED = "ended"

@@ -4,13 +4,11 @@ A fleet is joined once. The view of an agent whose data has not changed is the s
 it keeps its derived state, and `is` tells cheaply that nothing has changed.
 """
 
-from __future__ import annotations
-
+from collections.abc import Iterator, Mapping
 from itertools import compress, count
 from operator import attrgetter, is_not
 
 from sot_tui.base.clock import parse_timestamp
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet import agent_keys
 from sot_tui.fleet.agent_view import AgentView
 from sot_tui.fleet.evidence import NO_ENTRY, NO_LINK
@@ -21,16 +19,12 @@ from sot_tui.fleet.turns.values import NO_TURN
 from sot_tui.fleet.values.prompts import NO_QUEUE
 from sot_tui.fleet.values.registry import RegistryEntry
 from sot_tui.git.pulls.values import NO_PULL_REQUEST
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
-
-    from sot_tui.agents.sessions.session import Session
-    from sot_tui.fleet.values.fleet import Fleet
-    from sot_tui.fleet.values.mail import PeerQuestion
-    from sot_tui.fleet.values.requests import PendingAgentRequest
-    from sot_tui.fleet.values.terminals import RowSnapshot
-    from sot_tui.git.checks.check import WorkCheck
+lazy from sot_tui.agents.sessions.session import Session
+lazy from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.fleet.values.mail import PeerQuestion
+lazy from sot_tui.fleet.values.requests import PendingAgentRequest
+lazy from sot_tui.fleet.values.terminals import RowSnapshot
+lazy from sot_tui.git.checks.check import WorkCheck
 
 # The fleet's "busy" fields change often and its "quiet" ones seldom. While the quiet ones stay, shortcuts apply.
 _BUSY_FIELDS = ("rows", "sessions", "mail", "turns")

@@ -8,19 +8,14 @@ live address, they are matched; the session's commands would use that address an
 traced to its terminal by pid, so it is matched by conversation id, or else by folder and time.
 """
 
-from __future__ import annotations
+from collections.abc import Iterable, Mapping
 
 from sot_tui.agents.sessions.session import BY_SERVER, Session
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.agent_keys import make_conversation_key, make_terminal_agent_id
 from sot_tui.fleet.terminals import agent_kind_in_terminal, describe_how_program_ended
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
-
-    from sot_tui.agents.sessions.handle_links import HandleSessionLink
-    from sot_tui.fleet.values.fleet import Fleet
-    from sot_tui.fleet.values.terminals import RowSnapshot
+lazy from sot_tui.agents.sessions.handle_links import HandleSessionLink
+lazy from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.fleet.values.terminals import RowSnapshot
 
 _SKEW_SECS = 10.0
 """The largest expected delay between an agent's session file and its terminal reporting the same change."""

@@ -5,21 +5,16 @@ is the agent's state when it was snoozed. The file is replaced atomically. If it
 snoozed, so no waiting agent stays hidden. An unreadable file is never overwritten, because it may hold the user's data.
 """
 
-from __future__ import annotations
-
+from collections.abc import Mapping
 from types import MappingProxyType
+from typing import NamedTuple
 
 from sot_tui.base import paths
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.json_file import JsonFile
 from sot_tui.base.json_values import decode_stored_or_none, encode_value
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.values.attention import AgentStateWhenSnoozed
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 FILE_LIMIT = 1 << 22
 """The maximum file size in bytes. One snooze takes about 100."""

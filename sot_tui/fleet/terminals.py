@@ -1,14 +1,9 @@
 """Describes the program in one of sot-tui's terminals. No I/O."""
 
-from __future__ import annotations
-
 from sot_tui.agents import catalog
 from sot_tui.base.clock import is_within
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from sot_tui.agents.sessions.session import Session
-    from sot_tui.fleet.values.terminals import RowSnapshot
+lazy from sot_tui.agents.sessions.session import Session
+lazy from sot_tui.fleet.values.terminals import RowSnapshot
 
 ENDED_BY_USER = "ended at the dashboard"
 """Part of `RowSnapshot.end_reason`. It is fixed, as a stored run has no other record of who ended it."""

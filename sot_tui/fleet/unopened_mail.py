@@ -5,20 +5,16 @@ lists their inbox lines, grouped by the mail folder's real path and then by reci
 state folder, outside the mail folder. If it is unreadable, mail is still accessible.
 """
 
-from __future__ import annotations
+from collections.abc import Mapping, Sequence
+from typing import Any, NamedTuple
 
 from sot_tui.base.json_file import JsonFile
 from sot_tui.base.json_values import decode_stored_or_none
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import cursor, frames
 from sot_tui.fleet.values.mail import InboxSummary, MailCountStatus
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
-    from typing import Any
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.comm.inbox import UnreadMessageBatch
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.inbox import UnreadMessageBatch
+lazy from sot_tui.fleet import opened_mail
 
 FILE = "waiting.json"
 """The file's name within `paths.tui_state_folder`."""
@@ -65,8 +61,6 @@ def write_unopened_messages(home: CommHome, own_state: str, by_handle: Mapping[s
 
 def record_messages_as_unopened(home: CommHome, own_state: str, handle: str, batch: UnreadMessageBatch) -> None:
     """Record the messages that `poll` has just listed for the user as unopened. Raises UnreadableError."""
-    from sot_tui.fleet import opened_mail  # noqa: PLC0415  (not needed for the first frame)
-
     opened = opened_mail.read_marks(home, own_state)
     unopened = read_unopened_messages(home, own_state)
     fresh = set()

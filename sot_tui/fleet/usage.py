@@ -3,22 +3,16 @@
 Each figure is shown with its age. A figure whose rate-limit window has since reset is unknown.
 """
 
-from __future__ import annotations
-
 import os
 import time
+from collections.abc import Iterator
+from typing import Any, NamedTuple
 
 from sot_tui.agents import catalog
 from sot_tui.agents.sessions.usage import WEEK, RateLimitWindow, SessionUsage
 from sot_tui.base.clock import format_age, format_timestamp
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from typing import Any
-
-    from sot_tui.agents.sessions.session import Session
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.agents.sessions.session import Session
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 HIGH_PERCENT = 80
 """The percentage above which usage is highlighted."""

@@ -4,19 +4,14 @@ Dashboard windows share the file, so each change is a read-modify-write under a 
 overwritten, and unknown keys are preserved.
 """
 
-from __future__ import annotations
-
+from collections.abc import Mapping
 from types import MappingProxyType
+from typing import NamedTuple
 
 from sot_tui.base import paths
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.json_file import JsonFile, stored_as
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 SCREEN = ":screen"
 """The key for dashboard-wide preferences. No agent has this key."""

@@ -3,13 +3,12 @@
 While its worktree is there, git tells. Afterwards the repository's record of the task does.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Mapping
 from contextlib import suppress
+from typing import NamedTuple
 
 from sot_tui.base.errors import SotError, UnreadableError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.git import changes
 from sot_tui.git.branches import start_point
 from sot_tui.git.outcomes import judging, recording
@@ -17,11 +16,7 @@ from sot_tui.git.outcomes.arrival import WorkArrival
 from sot_tui.git.outcomes.known_repositories import find_records_of_folder, remember_repository
 from sot_tui.git.outcomes.task_records import Outcome
 from sot_tui.git.pulls import matching, tracking
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 FETCH_SECS = 120.0
 GONE_SECS = 20.0

@@ -11,15 +11,13 @@ taken from here:
       uid: 0\tgid: 0\n  size: 2\tflags: 0\n
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import re
 import stat
+from typing import NamedTuple
 
 from sot_tui.base.errors import UnreadableError, describe_error
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.git import git
 from sot_tui.git.branches.base_branch import read_worktree_origin
 from sot_tui.git.timed_process import GitReader

@@ -5,16 +5,16 @@ Every comparison is then between two trees. None of the repository's locks is ta
 rewrites the index in spite of GIT_OPTIONAL_LOCKS=0.
 """
 
-from __future__ import annotations
-
 import os
 import stat
 import time
+from collections.abc import Callable, Collection, Iterator
+from typing import NamedTuple
+lazy import tempfile
 
 from sot_tui.agents.sessions.linked_worktrees import find_linked_worktree
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError, UnreadableError, describe_error
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import short_hash
 from sot_tui.git import checkout, git, tree_edits
 from sot_tui.git.branches import landed, patches, refs
@@ -22,9 +22,6 @@ from sot_tui.git.earlier_changes import find_earlier_changes
 from sot_tui.git.left_out_files import has_files_to_commit
 from sot_tui.git.status import NO_BASE, ChangedFile, GitStatus, sum_changed_files_and_lines
 from sot_tui.git.timed_process import BackgroundGitRead, GitReader
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Collection, Iterator
 
 TIMEOUT_S = 20.0
 """The time limit for one `read_git_snapshot` call."""
@@ -147,8 +144,6 @@ def read_git_snapshot(
     The working files are written as a git tree, whose objects are kept in the folder `store` if one is given. If the
     previous snapshot `last` is still valid, only the files that it lists as changed are read again.
     """
-    import tempfile  # noqa: PLC0415  (slow to import)
-
     reader = GitReader(folder, timeout)
     snapshot = GitSnapshot(time.time())
     try:

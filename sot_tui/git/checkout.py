@@ -4,12 +4,10 @@ A linked worktree's base comes from `branches.base_branch`, and the main worktre
 The cost does not depend on the number of files.
 """
 
-from __future__ import annotations
-
 import os
+from typing import NamedTuple
 
 from sot_tui.base.errors import RefusedError, UnreadableError
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.git import worktree_hooks, worktree_journal
 from sot_tui.git.branches import base_branch, refs
 from sot_tui.git.branches.operations import read_operation

@@ -4,24 +4,20 @@ Uncommitted changes are included, because they can be committed as part of a mer
 both changed the same file. The result is cached until either version changes.
 """
 
-from __future__ import annotations
-
 import os
 from collections import defaultdict
+from collections.abc import Callable, Collection, Iterable, Mapping
 from itertools import product
+from typing import NamedTuple
+lazy import tempfile
+lazy from tempfile import TemporaryDirectory
 
 from sot_tui.base.errors import UnreadableError, describe_error
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.git import changes, tree_edits
+from sot_tui.git.changes import GitSnapshot
 from sot_tui.git.conflicts import mechanical
 from sot_tui.git.status import PredictedConflict
 from sot_tui.git.timed_process import GitReader
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Collection, Iterable, Mapping
-    from tempfile import TemporaryDirectory
-
-    from sot_tui.git.changes import GitSnapshot
 
 MAX_LISTED_PATHS = 10
 
@@ -208,8 +204,6 @@ class _TrialMerger:
             self._scratch.cleanup()
 
     def _ensure_object_folder(self) -> str:
-        import tempfile  # noqa: PLC0415  (slow to import)
-
         if self._scratch is None:
             self._scratch = tempfile.TemporaryDirectory(prefix="sot-conflicts-", ignore_cleanup_errors=True)
         return self._scratch.name

@@ -3,16 +3,14 @@
 `git/merges/pending/offers.py` explains copies. Without the file, the repository is an ordinary one.
 """
 
-from __future__ import annotations
-
 import os
-from collections.abc import Mapping  # noqa: TC003  (decoding uses it)
+from collections.abc import Mapping
 from types import MappingProxyType
+from typing import NamedTuple
 
 from sot_tui.base.disk import Disk
 from sot_tui.base.json_file import JsonFile, stored_as
 from sot_tui.base.json_values import encode_value
-from sot_tui.base.light_typing import NamedTuple
 
 _FILE = "sot-tui/copy.json"
 

@@ -3,20 +3,19 @@
 Each part of git's patch is matched to its file by blob ids, so quoted paths never have to be parsed.
 """
 
-from __future__ import annotations
-
 import io
 import os
 import re
+from collections.abc import Sequence
+from typing import NamedTuple
+lazy from difflib import SequenceMatcher
+
+lazy from unidiff.errors import UnidiffParseError
+lazy from unidiff.patch import PatchSet
 
 from sot_tui.base.errors import UnreadableError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.git.status import ChangedFile
-    from sot_tui.git.timed_process import GitReader
+lazy from sot_tui.git.status import ChangedFile
+lazy from sot_tui.git.timed_process import GitReader
 
 ADDED = "+"
 REMOVED = "-"
@@ -117,8 +116,6 @@ def _escape_unprintable_character(char: str) -> str:
 
 def parse_patches(file: ChangedFile, patches: tuple[str, ...]) -> list[DiffLine]:
     """Return the diff lines of one file. Raises UnreadableError if a patch is malformed."""
-    from unidiff.errors import UnidiffParseError  # noqa: PLC0415  (only the changes screen needs it)
-
     if not (file.added or file.removed):
         return []
     try:
@@ -129,8 +126,6 @@ def parse_patches(file: ChangedFile, patches: tuple[str, ...]) -> list[DiffLine]
 
 
 def _parse_patch(patch: str) -> list[DiffLine]:
-    from unidiff.patch import PatchSet  # noqa: PLC0415  (only the changes screen needs it)
-
     if not re.search(r"(?m)^[-+ ].*(?<!\r)\n(?!\\)", patch.split("\n", 2)[2]):
         patch = patch.replace("\r\n", "\n")  # line endings are shown only where they differ
     rows = []
@@ -180,8 +175,6 @@ def mark_changed_words(text: str, other: str) -> list[bool]:
 
     Returns an empty list if the lines are too different, or too long, to compare by word.
     """
-    from difflib import SequenceMatcher  # noqa: PLC0415  (only the changes screen needs it)
-
     ours, theirs = (re.findall(r"\w+|\s+|.", line) for line in (text, other))
     if max(len(ours), len(theirs)) > _MAX_WORDS:
         return []

@@ -4,23 +4,18 @@ Its uncommitted files are committed first, and the last commit is saved under a 
 and the removal itself forces nothing. The only branch that is deleted is the one that the worktree was made with.
 """
 
-from __future__ import annotations
-
 import shlex
 from contextlib import suppress
 
 from sot_tui.base.errors import RefusedError, SotError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.task_text import make_worktree_name
 from sot_tui.git import git, new_worktree, remove_worktree, worktree_journal, worktrees
 from sot_tui.git.branches import landed, refs
+from sot_tui.git.git import Repository
 from sot_tui.git.merges import target as targets, uncommitted
 from sot_tui.git.outcomes import lost_folders, recording, way_back
-
-if TYPE_CHECKING:
-    from sot_tui.git.git import Repository
-    from sot_tui.git.outcomes.task_records import TaskRecord
-    from sot_tui.git.worktrees import Worktree, WorktreeState
+from sot_tui.git.worktrees import Worktree, WorktreeState
+lazy from sot_tui.git.outcomes.task_records import TaskRecord
 
 _UNCOMMITTED_SUBJECT = "Save the uncommitted files of a discarded worktree"
 

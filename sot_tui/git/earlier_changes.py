@@ -3,20 +3,16 @@
 Each checkout has one file in `tui/earlier-changes/`, which the next agent there replaces.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Iterable
 from contextlib import suppress
+from typing import NamedTuple
 
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import short_hash
 from sot_tui.git import git
 from sot_tui.git.working_copy.disposable import stat_signature
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
 
 
 class EarlierChanges(NamedTuple):

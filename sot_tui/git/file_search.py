@@ -1,7 +1,5 @@
 """Finds a project's files by part of their name."""
 
-from __future__ import annotations
-
 import heapq
 import os
 import re

@@ -3,8 +3,6 @@
 If `gh` is missing, signed out, offline, rate-limited or slow, the result has a short message. Nothing is raised.
 """
 
-from __future__ import annotations
-
 import os
 
 from sot_tui.git import timed_process

@@ -4,23 +4,19 @@ If git fails, is missing or times out, the result carries the error message. Cal
 git as unknown.
 """
 
-from __future__ import annotations
-
 import os
 import time
+from collections.abc import Collection, Iterable, Mapping
+from typing import NamedTuple
+lazy import signal
+lazy import subprocess
 
 from sot_tui.base import processes, runner
 from sot_tui.base.errors import RefusedError, UnreadableError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.git import worktrees
 from sot_tui.git.confinement import marks
 from sot_tui.git.git_commands import building, failures
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Iterable, Mapping
-
-    from sot_tui.git.worktrees import Worktree
-
+from sot_tui.git.worktrees import Worktree
 
 UNKNOWN_PROCESS = "unknown"
 """Stands for a pid when the system does not tell which processes work in a folder."""
@@ -107,9 +103,6 @@ def _run_once(
     *,
     detached: bool,
 ) -> GitResult:
-    import signal  # noqa: PLC0415  (slow to import)
-    import subprocess  # noqa: PLC0415  (slow to import, and few verbs start a process)
-
     command, environ = building.build_git_command(folder, (*marks.list_git_options(folder), *args), extra_env=extra_env)
     if timeout != WRITE_TIMEOUT_S:
         environ["GIT_OPTIONAL_LOCKS"] = "0"  # a read must not block other git commands

@@ -1,20 +1,16 @@
 """Copies git-ignored files into a worktree: those that `sot-tui.copy` and `.worktreeinclude` name, and git hooks."""
 
-from __future__ import annotations
-
 import os
+from collections.abc import Sequence
 from contextlib import suppress
+lazy import shutil
 
 from sot_tui.agents import carried_rules
 from sot_tui.agents.project_rules import AgentInProject
 from sot_tui.base.errors import RefusedError, SotError, describe_error
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text_encoding import decode_text
 from sot_tui.git import git, project, worktrees
 from sot_tui.git.working_copy import disposable, python_environments
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
 
 INCLUDE_FILE = ".worktreeinclude"
 DEPENDENCY_FOLDERS = ("node_modules", ".venv", "venv")
@@ -130,8 +126,6 @@ def _is_catch_all_gitignore(rule_file: str) -> bool:
 
 
 def _copy_file(source: str, copy: str) -> None:
-    import shutil  # noqa: PLC0415  (slow to import)
-
     os.makedirs(os.path.dirname(copy), exist_ok=True)
     if not os.path.islink(source):  # create it private, as it may hold secrets
         os.close(os.open(copy, os.O_CREAT | os.O_EXCL, 0o600))

@@ -3,19 +3,14 @@
 Each checkout has one file in `tui/left-out/`.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Collection, Iterable, Mapping
 
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import SotError
 from sot_tui.base.json_file import JsonFile, stored_as
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import short_hash
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Iterable, Mapping
 
 _MAX_BYTES = 64 * 1024 * 1024
 """Enough for a folder of dependencies that git does not ignore."""

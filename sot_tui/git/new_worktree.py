@@ -4,13 +4,11 @@ An existing folder or branch is never overwritten or reused. A creation that fai
 killed is rolled back by the next attempt.
 """
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
+from typing import NamedTuple
 
 from sot_tui.base.errors import RefusedError, SotError, describe_error
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.git import git, ignored_files, worktree_hooks, worktree_journal, worktrees
 from sot_tui.git.branches import base_branch, refs, stacked, start_point
 from sot_tui.git.confinement import checkout_hook, marks

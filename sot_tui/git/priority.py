@@ -1,17 +1,12 @@
 """Lowers the priority of work that nobody watches, as far as an ordinary user may. It cannot be raised again."""
 
-from __future__ import annotations
-
 import os
 import time
+from collections.abc import Container, Iterable
 from contextlib import suppress
 
 from sot_tui.base import processes
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.process_backends import procfs
-
-if TYPE_CHECKING:
-    from collections.abc import Container, Iterable
 
 NICENESS = 10
 _SESSION_WRITE_SECS = 0.11

@@ -5,21 +5,20 @@ supply a command. An agent can write them too, so the user must confirm a set-up
 before it runs.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shlex
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
+from typing import NamedTuple
+lazy import select
+lazy import signal
+lazy import subprocess
+lazy from subprocess import Popen
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.git import git
 from sot_tui.git.git_commands.building import REPOSITORY_VARIABLES
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Sequence
-    from subprocess import Popen
 
 ASKED_KEY = "sot-tui.asked"
 """Set once the user has accepted or declined the proposed settings."""
@@ -117,9 +116,6 @@ def run_program(
     `on_output` raises, or this process is killed, the program and its children are stopped. With `stop_children`,
     children that outlive the program are stopped too.
     """
-    import signal  # noqa: PLC0415  (slow to import)
-    import subprocess  # noqa: PLC0415  (slow to import, and few verbs start a process)
-
     try:
         process = subprocess.Popen(
             argv, cwd=folder, env=environ, start_new_session=True,
@@ -147,8 +143,6 @@ def run_program(
 
 @contextmanager
 def _stop_process_group_if_parent_dies(group: int) -> Iterator[None]:
-    import subprocess  # noqa: PLC0415  (slow to import)
-
     watchdog = subprocess.Popen(
         ["/bin/sh", "-c", _WATCHDOG_SCRIPT, "sh", str(group)], cwd="/", start_new_session=True,
         stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
@@ -164,8 +158,6 @@ def _forward_output_until_exit(process: Popen[bytes], on_output: Callable[[bytes
 
     Once the output is closed there is nothing to wait on, so the exit is polled for, with growing pauses.
     """
-    import select  # noqa: PLC0415  (slow to import)
-
     pipes = [process.stdout.fileno()] if process.stdout else []
     code = None
     pause = _POLL_SECS

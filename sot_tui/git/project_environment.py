@@ -4,24 +4,19 @@ Users start agents for many projects from one terminal, so an agent could inheri
 are kept if the agent starts in the project that they belong to.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import os
 import re
 import zlib
+from collections.abc import Mapping
 from contextlib import suppress
 
 from sot_tui.base import paths
 from sot_tui.base.errors import SotError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.git import git
 from sot_tui.git.git_commands.building import REPOSITORY_VARIABLES
 from sot_tui.git.shell.running import COMMANDS_VARIABLE, EXPORTS_VARIABLE, NEW_VARIABLE
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
 
 _PYTHON_ENV_VARIABLES = {
     "VIRTUAL_ENV": ("VIRTUAL_ENV_PROMPT", "_OLD_VIRTUAL_", "POETRY_ACTIVE", "PIPENV_ACTIVE", "PYENV_VERSION", "PS1"),

@@ -4,30 +4,24 @@ Each of them states its `RemovalTerms`, and all get the same guards. `remove_wor
 the steps in git.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Callable, Collection
 from contextlib import suppress
+from typing import NamedTuple
 
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError, SotError, describe_error
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import registry
 from sot_tui.git import discard_worktree, git, remove_worktree, side_folders, worktrees
+from sot_tui.git.git import Repository
 from sot_tui.git.merges.pending.shell_landings import read_landing_folders
 from sot_tui.git.outcomes import judging, lost_folders, recording, unrecorded
-from sot_tui.git.outcomes.task_records import Outcome, read_task_records
+from sot_tui.git.outcomes.task_records import Outcome, TaskRecord, read_task_records
 from sot_tui.git.remove_worktree import NO_CONSENT, RemovalConsent
 from sot_tui.git.working_copy import nested_repositories, shared_changes, teardown
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Collection
-
-    from sot_tui.base.clock import Clock
-    from sot_tui.comm.home import CommHome
-    from sot_tui.git.git import Repository
-    from sot_tui.git.outcomes.task_records import TaskRecord
-    from sot_tui.git.worktrees import Worktree, WorktreeState
+from sot_tui.git.worktrees import Worktree, WorktreeState
+lazy from sot_tui.base.clock import Clock
+lazy from sot_tui.comm.home import CommHome
 
 
 class RemovalTerms(NamedTuple):

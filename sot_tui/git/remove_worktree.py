@@ -4,27 +4,23 @@ Git is never told to force anything. Commits that only the worktree's branch or 
 first. `worktree_journal` lets an interrupted removal be finished.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Collection, Sequence
 from contextlib import suppress
 from functools import partial
+from typing import NamedTuple
+lazy from tempfile import TemporaryDirectory
 
 from sot_tui.base.errors import RefusedError, SotError, describe_error
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.git import git, project, worktree_journal, worktree_state, worktrees
 from sot_tui.git.branches import base_branch, landed
 from sot_tui.git.confinement import marks
+from sot_tui.git.git import Repository
 from sot_tui.git.outcomes.turn_refs import LASTING_REFS
 from sot_tui.git.working_copy import disposable, teardown
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Sequence
-
-    from sot_tui.base.clock import Clock
-    from sot_tui.comm.registry import Registry
-    from sot_tui.git.git import Repository
-    from sot_tui.git.worktrees import Worktree, WorktreeState
+from sot_tui.git.worktrees import Worktree, WorktreeState
+lazy from sot_tui.base.clock import Clock
+lazy from sot_tui.comm.registry import Registry
 
 SQUASHED_REFS = landed.SQUASHED_REFS
 REFLOG_REFS = "refs/sot-tui/reflog"
@@ -223,8 +219,6 @@ def _delete_disposable_untracked_files(tree: Worktree) -> None:
 
     All but caches are first saved under a ref, because the user may have written one of them during the set-up.
     """
-    from tempfile import TemporaryDirectory  # noqa: PLC0415  (slow to import)
-
     names = disposable.split_untracked_files(tree.path).disposable
     saved = [name for name in names if not disposable.is_cache(tree.path, name)]
     if saved:

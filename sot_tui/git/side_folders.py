@@ -3,10 +3,10 @@
 They hold nobody's work. They do not lie in `.git`, where Claude Code's sandbox takes a new link for an attack.
 """
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
+lazy import hashlib
+lazy import shutil
 
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
@@ -23,8 +23,6 @@ _OWNER_LINK = "repository"
 
 
 def get_path(kind: str, owner: str) -> str:
-    import hashlib  # noqa: PLC0415  (slow to import)
-
     digest = hashlib.sha256(os.fsencode(owner)).hexdigest()[:16]
     return os.path.realpath(f"{paths.tui_state_folder(os.environ)}/{kind}/{digest}")
 
@@ -70,8 +68,6 @@ def delete_orphans(kind: str) -> None:
 def delete_path(path: str) -> None:
     """Delete a file or a folder, even a read-only one. Links are never followed."""
     if os.path.isdir(path) and not os.path.islink(path):
-        import shutil  # noqa: PLC0415  (slow to import)
-
         _unlock_folder(path)
         for parent, subfolders, _ in os.walk(path):
             for name in subfolders:

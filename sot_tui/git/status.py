@@ -1,8 +1,6 @@
 """Data types for the git status of an agent's folder, shared by the code that runs git and the display code."""
 
-from __future__ import annotations
-
-from sot_tui.base.light_typing import NamedTuple
+from typing import NamedTuple
 
 NO_BASE = "no base"
 """The note for a checkout that has neither a base branch nor an upstream."""

@@ -1,16 +1,17 @@
 """Formats a checkout's git state as text and as JSON, for both the dashboard and the commands. No I/O."""
 
-from __future__ import annotations
-
 from sot_tui.base.clock import format_age as format_duration, format_timestamp
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.git.pulls.status_text import serialize_pull_request_status
-from sot_tui.git.status import NO_BASE, sum_changed_files_and_lines
-
-if TYPE_CHECKING:
-    from sot_tui.git.changes import GitSnapshot
-    from sot_tui.git.pulls.values import PullRequestStatus
-    from sot_tui.git.status import ChangedFile, ChangedFileAndLineCounts, GitStatus, PredictedConflict
+from sot_tui.git.status import (
+    NO_BASE,
+    ChangedFile,
+    ChangedFileAndLineCounts,
+    GitStatus,
+    PredictedConflict,
+    sum_changed_files_and_lines,
+)
+lazy from sot_tui.git.changes import GitSnapshot
+lazy from sot_tui.git.pulls.values import PullRequestStatus
 
 ALL_COMMITTED = "all committed"
 

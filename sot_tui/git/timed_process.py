@@ -1,19 +1,15 @@
 """Runs programs that take no repository locks, and so can be killed with their children on a timeout."""
 
-from __future__ import annotations
-
 import os
 import time
+from typing import Self
+lazy import threading
 
 from sot_tui.base import runner
 from sot_tui.base.errors import UnreadableError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.git.git import READ_TIMEOUT_S
 from sot_tui.git.git_commands import failures
 from sot_tui.git.git_commands.building import REPOSITORY_VARIABLES, build_git_command
-
-if TYPE_CHECKING:
-    from typing import Self
 
 _REMOVED_VARIABLES = (*REPOSITORY_VARIABLES, "GIT_DIFF_OPTS", "GH_REPO", "GH_FORCE_TTY", "GH_DEBUG", "CLICOLOR_FORCE")
 _READ_ONLY_ENV = {"GIT_OPTIONAL_LOCKS": "0", "GIT_ALLOW_PROTOCOL": ""}
@@ -81,8 +77,6 @@ class BackgroundGitRead:
     """Runs one git command in a thread while the body of a `with` statement runs. Leaving the body waits for it."""
 
     def __init__(self, reader: GitReader, *args: str) -> None:
-        import threading  # noqa: PLC0415  (slow to import, and most commands start no thread)
-
         self._reader = reader
         self._args = args
         self._result: bytes | Exception = UnreadableError(f"git {args[0]} has not finished")

@@ -5,20 +5,14 @@ Only the parent folders of those files are read and written, so the cost does no
 Only objects are written, so with `changes.redirect_git_object_writes` the repository stays untouched.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Mapping
 from itertools import groupby
+from typing import NamedTuple
 
 from sot_tui.base.errors import UnreadableError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.git.git import join_with_nul
-from sot_tui.git.timed_process import GitUsageError
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.git.timed_process import GitReader
+from sot_tui.git.timed_process import GitReader, GitUsageError
 
 _TREE = "040000 tree "
 _MAX_PATHSPECS = 200

@@ -4,8 +4,6 @@ Hooks in `.git/hooks` or under an absolute `core.hooksPath` are shared. A relati
 in each worktree, and git silently runs no hook if the folder is ignored and therefore missing there.
 """
 
-from __future__ import annotations
-
 import os
 
 from sot_tui.base.errors import SotError, describe_error

@@ -8,25 +8,21 @@ A leftover folder is deleted only if no work would be lost: each of its files mu
 safe to delete before the interruption.
 """
 
-from __future__ import annotations
-
 import fcntl
 import os
 import re
+from collections.abc import Iterator
 from contextlib import contextmanager
+from typing import NamedTuple
+lazy from tempfile import TemporaryDirectory
 
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError, describe_error
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.git import git, side_folders, worktrees
+from sot_tui.git.git import Repository
 from sot_tui.git.outcomes.turn_refs import LASTING_REFS
 from sot_tui.git.working_copy import nested_repositories
 from sot_tui.git.working_copy.disposable import find_files_blocking_removal
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from sot_tui.git.git import Repository
 
 JOURNAL_FOLDER = "sot-tui-unfinished"
 CREATION = "creation"
@@ -239,8 +235,6 @@ class WorktreeJournal:
 
         The second list includes git-ignored files.
         """
-        from tempfile import TemporaryDirectory  # noqa: PLC0415  (slow to import)
-
         with TemporaryDirectory(prefix="sot-leftovers-") as scratch:
             env = {"GIT_DIR": self._common, "GIT_WORK_TREE": self.folder, "GIT_INDEX_FILE": f"{scratch}/index"}
             within = (self.folder, "-c", "core.sparseCheckout=false", "-c", "core.splitIndex=false")

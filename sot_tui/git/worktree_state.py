@@ -1,22 +1,16 @@
 """Reads the state of a linked worktree from git and the registry. `git.worktrees` decides if it may be removed."""
 
-from __future__ import annotations
-
 import os
 
 from sot_tui.base.errors import SotError, describe_error
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import registry
+from sot_tui.comm.registry import Registry
 from sot_tui.git import git, worktree_journal, worktrees
 from sot_tui.git.branches import base_branch, landed, refs
 from sot_tui.git.branches.operations import read_operation
+from sot_tui.git.git import Repository
 from sot_tui.git.timed_process import GitReader
-from sot_tui.git.worktrees import UncommittedFileCounts, WorktreeState
-
-if TYPE_CHECKING:
-    from sot_tui.comm.registry import Registry
-    from sot_tui.git.git import Repository
-    from sot_tui.git.worktrees import Worktree
+from sot_tui.git.worktrees import UncommittedFileCounts, Worktree, WorktreeState
 
 
 def find_base_branch(repo: Repository, tree: Worktree, *, with_dropped: bool = False) -> base_branch.BaseBranch:

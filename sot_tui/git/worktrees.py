@@ -5,19 +5,14 @@ Decisions use only what was read from git and the registry, and anything unknown
 did not create, or that contains work missing from its base, is never removed.
 """
 
-from __future__ import annotations
-
 import os
 import re
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
+from typing import NamedTuple
 
 from sot_tui.base import paths
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
-
-    from sot_tui.comm.registry import Registry
+lazy from sot_tui.comm.registry import Registry
 
 BRANCH_PREFIX = paths.WORKTREE_BRANCH_PREFIX
 """The prefix of a worktree's branch name (NAM-08)."""

@@ -4,31 +4,24 @@ Files are only read, in bounded memory. A malformed or half-written line is skip
 not be read is reported, since it may have contained a match.
 """
 
-from __future__ import annotations
-
 import io
 import os
 import re
 import stat
+from collections.abc import Iterable, Iterator, Mapping
 from itertools import compress, filterfalse
 from operator import attrgetter, not_
+from typing import NamedTuple, Self
 
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.conversations import list_used_config_folders
 from sot_tui.agents.sessions.discovery import SessionScanner
 from sot_tui.agents.sessions.session import CachedFileReader, parse_json_object
-from sot_tui.agents.transcripts.events import SUBAGENT
+from sot_tui.agents.transcripts.events import SUBAGENT, TranscriptFormat
 from sot_tui.base import config
 from sot_tui.base.disk import read_first_bytes
 from sot_tui.base.jsonline import get_str
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Mapping
-    from typing import Self
-
-    from sot_tui.agents.transcripts.events import TranscriptFormat
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 MAX_LINE_BYTES = 4 << 20
 """The longest line that is read. Parsing one can take fifteen times its size."""

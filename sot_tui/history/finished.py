@@ -4,25 +4,19 @@ A prompt that was interrupted, or typed while the agent was working, is counted 
 turn's duration excludes the time that the agent spent waiting for a prompt.
 """
 
-from __future__ import annotations
-
+from collections.abc import Iterator
 from functools import cache, partial
 from itertools import groupby
+from typing import NamedTuple
 
 from sot_tui.agents.conversations import is_valid_conversation_id
 from sot_tui.agents.sessions.session import parse_timestamp
 from sot_tui.agents.transcripts import events, text_search
 from sot_tui.base import clock
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.plurals import pluralize
 from sot_tui.history import merge_status, search
-from sot_tui.history.files import parse_transcript_events
+from sot_tui.history.files import TranscriptArchive, TranscriptEvent, TranscriptFile, parse_transcript_events
 from sot_tui.history.recorded_status import RecordedTurns
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from sot_tui.history.files import TranscriptArchive, TranscriptEvent, TranscriptFile
 
 TODAY = "Today"
 THIS_WEEK = "Earlier this week"

@@ -7,27 +7,22 @@ slower.
 What is dropped leaves no bytes behind: the full-text segments are merged, and the file is written anew.
 """
 
-from __future__ import annotations
-
 import fcntl
 import json
 import os
 import re
 import sys
+from collections.abc import Container, Iterable, Mapping
 from contextlib import closing, suppress
+lazy import sqlite3
+lazy import subprocess
+lazy from sqlite3 import Connection
 
 from sot_tui.agents.transcripts.events import FOLDER, SEARCHABLE_KINDS
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.history.files import TranscriptArchive, TranscriptEvent, parse_transcript_events
-
-if TYPE_CHECKING:
-    from collections.abc import Container, Iterable, Mapping
-    from sqlite3 import Connection
-
-    from sot_tui.history.files import TranscriptFile
+from sot_tui.history.files import TranscriptArchive, TranscriptEvent, TranscriptFile, parse_transcript_events
 
 UPDATE_THRESHOLD_BYTES = 200 << 20
 """A search that had to read more than this many bytes triggers an index update."""
@@ -70,8 +65,6 @@ class SearchIndexReader:
         self._db: Connection | None = None
         path = index_path(archive.environ)
         if os.path.isfile(path):
-            import sqlite3  # noqa: PLC0415  (most users never need an index)
-
             with suppress(sqlite3.Error), sqlite3.connect(path, timeout=0.2, check_same_thread=False) as self._db:
                 self._db.execute("begin")
                 known = dict(self._db.execute("select version, id from files"))
@@ -113,8 +106,6 @@ def update_index_after_search(archive: TranscriptArchive, files: list[Transcript
 
 
 def _run_in_background(archive: TranscriptArchive, *options: str) -> None:
-    import subprocess  # noqa: PLC0415  (most users never need an index)
-
     command = ["/bin/sh", "-c", 'nice "$0" -P -m "$@" >/dev/null 2>&1 &', sys.executable, __name__, *options]
     with suppress(OSError):
         subprocess.run(command, env=archive.environ, check=False)
@@ -128,8 +119,6 @@ def drop_gone_conversations(archive: TranscriptArchive, files: Iterable[Transcri
     path = index_path(archive.environ)
     if not os.path.isfile(path):
         return
-    import sqlite3  # noqa: PLC0415  (most users never need an index)
-
     versions = {file.version for file in (archive.list_files() if files is None else files)}
     with suppress(sqlite3.Error), closing(sqlite3.connect(path, timeout=0.2)) as db:
         if _is_scrubbed(db) and not _list_stale_rows(db, versions):
@@ -143,8 +132,6 @@ def drop_gone_conversations(archive: TranscriptArchive, files: Iterable[Transcri
 
 def update_index(archive: TranscriptArchive, *, wait: bool = True, adds_files: bool = True) -> int:
     """Update the index and return the number of files in it. Raises RefusedError or OSError on failure."""
-    import sqlite3  # noqa: PLC0415  (most users never need an index)
-
     disk = archive.home.disk
     path = index_path(archive.environ)
     reason = ""

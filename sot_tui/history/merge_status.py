@@ -4,14 +4,12 @@ It is asked only about work that has no outcome in the repository's records (`re
 and branch. A deleted branch counts as merged only if there is evidence of the merge.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from contextlib import suppress
+from typing import NamedTuple
 
 from sot_tui.base.errors import SotError, UnreadableError
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.base.paths import split_worktree_path
 from sot_tui.git import checkout, git
 from sot_tui.git.branches import landed, refs as branch_refs

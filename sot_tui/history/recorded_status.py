@@ -1,20 +1,14 @@
 """Tells from the repositories' records what became of a past turn's work. It starts no git for a settled task."""
 
-from __future__ import annotations
-
+from collections.abc import Mapping
 from contextlib import suppress
+from typing import NamedTuple
 
 from sot_tui.base.errors import UnreadableError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.git.outcomes import judging, lost_folders
 from sot_tui.git.outcomes.known_repositories import find_records_of_folder
-from sot_tui.git.outcomes.task_records import Outcome, get_records_path
+from sot_tui.git.outcomes.task_records import Outcome, TaskRecord, TaskRecords, get_records_path
 from sot_tui.history.merge_status import MERGED, NOT_COMMITTED, NOT_MERGED, UNKNOWN
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.git.outcomes.task_records import TaskRecord, TaskRecords
 
 _SETTLED = frozenset({Outcome.LANDED, Outcome.NO_CHANGE, Outcome.REJECTED, Outcome.REMOVED})
 _SLACK_SECS = 1.0

@@ -4,19 +4,14 @@ The names and arguments of its conversations stay. They hold nothing that was sa
 later needs them to get its sandbox back.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Mapping
 
 from sot_tui.agents import conversations
 from sot_tui.agents.prompts.attachments import AttachmentStore
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.git import side_folders
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
 
 HAND_OVER_FOLDER = "hand-over"
 _KEPT_FILES = ("supervisor.lock", "sandboxed")

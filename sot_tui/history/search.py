@@ -3,22 +3,16 @@
 Matching ignores case, and a term may be part of a longer word. A line is parsed only if its raw bytes may match.
 """
 
-from __future__ import annotations
-
 import re
+from collections.abc import Iterable, Iterator
+from typing import NamedTuple
 
 from sot_tui.agents.conversations import is_valid_conversation_id
 from sot_tui.agents.sessions.session import parse_timestamp
 from sot_tui.agents.transcripts import events
 from sot_tui.agents.transcripts.text_search import contains_all_terms, make_excerpt
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.history import index
-from sot_tui.history.files import TranscriptEvent, parse_transcript_events
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
-
-    from sot_tui.history.files import TranscriptArchive, TranscriptFile
+from sot_tui.history.files import TranscriptArchive, TranscriptEvent, TranscriptFile, parse_transcript_events
 
 _HEAD_BYTES = 1 << 18
 """How many bytes from the start of a file are kept to find its folder and first prompt."""

@@ -3,18 +3,12 @@
 For example, agents may not start in `~`, or in any other folder that contains sot-tui's state folder.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Mapping
 
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.agents.conversations import PastConversation
+lazy from sot_tui.agents.conversations import PastConversation
 
 
 def _get_substitute_folders_parent(environ: Mapping[str, str]) -> str:

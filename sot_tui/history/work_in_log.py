@@ -3,28 +3,21 @@
 All text is untrusted, and may be private. A log that cannot be read says nothing.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
 
 from sot_tui.agents.transcripts.reading import logs
-from sot_tui.agents.transcripts.reading.entries import ANSWER, CALL, EDITED, RESULT
+from sot_tui.agents.transcripts.reading.entries import ANSWER, CALL, EDITED, RESULT, TranscriptEntry
 from sot_tui.agents.transcripts.summaries.endings import quote_ending
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm.report_line import find_report
 from sot_tui.fleet.checks.turn_end import get_turn_end
 from sot_tui.fleet.queries.agent_log import find_transcript
 from sot_tui.fleet.roster import get_roster
 from sot_tui.git import git
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Iterable, Iterator, Mapping
-
-    from sot_tui.agents.transcripts.reading.entries import TranscriptEntry
-    from sot_tui.comm.home import CommHome
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 _MAX_PAGES_OF_EDITS = 32
 

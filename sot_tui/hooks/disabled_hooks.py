@@ -4,23 +4,19 @@ They may be user, project or administrator settings, as listed in the agent's de
 files are skipped, since the agent reports those itself.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Mapping
 from contextlib import suppress
+from typing import NamedTuple
+lazy from glob import glob
 
 from sot_tui.agents.sessions.session import get_nested_value
 from sot_tui.base import config, user_input
 from sot_tui.base.errors import SotError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.program import shell_quote
 from sot_tui.hooks import settings
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.agents.definition import AgentDefinition
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.agents.definition import AgentDefinition
+lazy from sot_tui.comm.home import CommHome
 
 _HOOKS_VARIABLE = "SOT_COMM_HOOKS"
 
@@ -36,8 +32,6 @@ def find_settings_that_disable_hooks(
     home: CommHome, environ: Mapping[str, str], definition: AgentDefinition, start_folder: str | None = None
 ) -> list[DisabledHooksReason]:
     """Return every setting that disables an agent's hooks for a session started in that folder, or the current one."""
-    from glob import glob  # noqa: PLC0415  (only this check needs it)
-
     user_files = [f"{definition.config_folder(environ)}/{name}" for name in definition.settings]
     folders = [start_folder] if start_folder else _list_cwd_and_repository_root()
     user_files += [f"{folder}/{name}" for folder in folders for name in definition.project_settings]

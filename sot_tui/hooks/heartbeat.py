@@ -4,13 +4,8 @@ The hook runs after every tool call, so it checks this limit before it imports o
 last read is the modification time of the empty file `state/hb-<key>.tick`.
 """
 
-from __future__ import annotations
-
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.identity import scratch
-
-if TYPE_CHECKING:
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 MIN_INTERVAL_SECS = 10.0
 """The minimum interval between registry checks (golden test `hook-heartbeat`)."""

@@ -9,21 +9,16 @@ program already pushes that event to the same daemon. At the end of a turn, a si
 push. New mail makes the agent continue, and the push must then not say that it has finished.
 """
 
-from __future__ import annotations
-
 import re
+from collections.abc import Iterable
+from typing import Any
 
 from sot_tui.agents.catalog import DEFAULT, WITH_HOOKS
 from sot_tui.agents.definition import HOOK, NOTIFY, HookSpec
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.program import CLEAR_PYTHON_VARIABLES, NAME
 
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-    from typing import Any
-
-    Settings = dict[str, Any]
+type Settings = dict[str, Any]
 
 
 _NOTIFY_SUFFIX = " --notify"

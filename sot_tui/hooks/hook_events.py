@@ -7,13 +7,11 @@ WRK-10). PostToolUse is also the heartbeat: it refreshes `status_at`, unless the
 Nothing here prints. A failed update is returned as a line for stderr, and the agent's turn continues.
 """
 
-from __future__ import annotations
-
 import os
+from typing import Any
 
 from sot_tui.agents.transcripts import senders
-from sot_tui.base.clock import format_timestamp, has_timestamp_format
-from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.clock import Timestamp, format_timestamp, has_timestamp_format
 from sot_tui.base.text import MAX_LINE_CHARS
 from sot_tui.comm import facts
 from sot_tui.comm.facts import MACHINE, USER, StatusSubcommand
@@ -22,14 +20,10 @@ from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.hooks import heartbeat, stop_feedback
 from sot_tui.identity import entry_updates, scratch, turns
 from sot_tui.identity.entry_updates import StatusUpdate
-
-if TYPE_CHECKING:
-    from typing import Any
-
-    from sot_tui.base.clock import Timestamp
-    from sot_tui.comm.home import CommHome
-    from sot_tui.hooks.hook_input import HookInput
-    from sot_tui.identity.session_identity import SessionIdentity
+lazy from sot_tui.agents.sessions import handle_links
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.hooks.hook_input import HookInput
+lazy from sot_tui.identity.session_identity import SessionIdentity
 
 STATUS_REFRESH_SECS = 60.0
 """The age at which a running turn's status timestamp is refreshed (golden test `hook-heartbeat-fresh`)."""
@@ -63,8 +57,6 @@ def record_turn_start(home: CommHome, context: SessionIdentity, prompt: str, ses
     turns.record_turn_start(home, context.self_file, session, origin, turn_id)
     wait = entry.get("waiting") if entry else None
     if origin == USER and isinstance(wait, str):
-        from sot_tui.agents.sessions import handle_links  # noqa: PLC0415  (rarely needed, and hooks must start fast)
-
         handle_links.set_answered_wait(home, os.environ, context.name, wait)
     return _update_session_status(home, context, StatusUpdate(StatusSubcommand.PROMPT, origin=origin))
 

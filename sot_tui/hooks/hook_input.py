@@ -5,18 +5,15 @@ strict object is rejected with a reason, and the hook then does nothing. Only lo
 agents produce them when they truncate a string in the middle of a character.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Mapping
+from typing import Any, NamedTuple
+lazy import re
+lazy import select
+lazy from binascii import crc32
 
 from sot_tui.base.jsonline import StrictJsonError, decode_object, get_str
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-    from typing import Any
-
-    from sot_tui.base.clock import Clock
+lazy from sot_tui.base.clock import Clock
 
 MAX_INPUT_BYTES = 16 << 20
 """The maximum input size. The input includes tool output, which agents truncate to far less."""
@@ -55,8 +52,6 @@ class HookInput(NamedTuple):
 
         A permission request has no id, so this hash is used to match it to the event for the finished call.
         """
-        from binascii import crc32  # noqa: PLC0415  (only these two events need it)
-
         tool_input = self.get_object_field("tool_input").fields
         identity = (
             self.get_str("agent_id"),
@@ -90,8 +85,6 @@ def read_hook_input(descriptor: int, clock: Clock) -> bytes | InvalidHookInput:
 
     Returns InvalidHookInput if the input is empty, too large or unreadable.
     """
-    import select  # noqa: PLC0415  (a pipe that is never closed must not block the hook)
-
     deadline = clock.monotonic() + INPUT_TIMEOUT_SECS
     parts: list[bytes] = []
     size = 0
@@ -115,8 +108,6 @@ def read_hook_input(descriptor: int, clock: Clock) -> bytes | InvalidHookInput:
 
 def parse_hook_input(data: bytes) -> HookInput | InvalidHookInput:
     if b"\\ud" in data or b"\\uD" in data:
-        import re  # noqa: PLC0415  (only needed if the input has a surrogate escape)
-
         data = re.sub(_ESCAPES, lambda match: rb"\ufffd" if match[1] else match[0], data)
     try:
         return HookInput(decode_object(data, unique_keys=True))

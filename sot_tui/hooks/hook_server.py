@@ -5,17 +5,11 @@ output, followed by an empty line. Like an ordinary hook, this process is a chil
 session in the same way.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import select
 import sys
-
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
+from collections.abc import Callable
 
 IDLE_SECS = 600.0
 """How long to wait for a request before exiting to free the memory. The plugin starts a new process when needed."""

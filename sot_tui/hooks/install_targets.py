@@ -3,22 +3,17 @@
 An account's folder completely replaces the agent's default folder, so it needs its own copy of both.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Mapping
 from contextlib import suppress
+from typing import NamedTuple
 
 from sot_tui.agents import catalog
 from sot_tui.base.errors import SotError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.program import require_permanent_install
 from sot_tui.hooks import hook_entries, plugin, settings, skills
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.agents.definition import AgentDefinition
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.agents.definition import AgentDefinition
+lazy from sot_tui.comm.home import CommHome
 
 
 class InstallTarget(NamedTuple):

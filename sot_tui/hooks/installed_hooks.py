@@ -3,22 +3,19 @@
 sot-tui also passes hooks on an agent's command line, and uses this to avoid running a hook twice.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Mapping
 from contextlib import suppress
+lazy import shlex
 
 from sot_tui.agents import start_options
 from sot_tui.base import program
 from sot_tui.base.errors import SotError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.hooks import hook_entries, plugin, settings
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.agents.definition import AgentDefinition, HookSpec
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.agents.definition import AgentDefinition, HookSpec
+lazy from sot_tui.agents.sessions import handle_links
+lazy from sot_tui.base import processes
+lazy from sot_tui.comm.home import CommHome
 
 SETTING_SOURCES = ("user", "project", "local")
 
@@ -86,9 +83,6 @@ def is_hook_duplicated_in_user_settings(
 
 
 def _does_agent_load_user_hooks(home: CommHome, definition: AgentDefinition, environ: Mapping[str, str]) -> bool:
-    from sot_tui.agents.sessions import handle_links  # noqa: PLC0415  (rarely needed)
-    from sot_tui.base import processes  # noqa: PLC0415
-
     option = start_options.get_hook_loading_options(definition).sources
     agent = handle_links.find_ancestor_agent(home.procs.pid())[0]
     # An agent that was told which settings to load may leave out the user's. If in doubt, this hook runs.
@@ -100,8 +94,6 @@ def _does_agent_load_user_hooks(home: CommHome, definition: AgentDefinition, env
 
 def _is_runnable_program(executable: str, environ: Mapping[str, str]) -> bool:
     """Return whether a shell word names an executable. A word with `$` or `~` counts as one without being checked."""
-    import shlex  # noqa: PLC0415  (only needed if hooks are installed)
-
     try:
         return (
             "$" in executable

@@ -3,22 +3,16 @@
 The hook runs after a tool call, when a prompt is submitted, or when the file that signals new mail changes.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Mapping
 
 from sot_tui.agents import catalog
 from sot_tui.agents.channels import mail_signals
 from sot_tui.agents.sessions import handle_links
 from sot_tui.base import processes
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.identity import announced_mail
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.hooks.hook_input import HookInput
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.hooks.hook_input import HookInput
 
 
 def set_up_new_mail_signal_file(home: CommHome, state: Mapping[str, str], event: HookInput) -> dict[str, object]:

@@ -1,13 +1,8 @@
 """Records the model that the user chose in one of our terminals, for the agent's next start."""
 
-from __future__ import annotations
-
 from sot_tui.agents import catalog, chosen_model, conversations
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from sot_tui.comm.home import CommHome
-    from sot_tui.hooks.hook_input import HookInput
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.hooks.hook_input import HookInput
 
 _USER_SOURCES = frozenset({"command", "picker", "sdk"})
 """The agent also switches by itself, as to a fallback model."""

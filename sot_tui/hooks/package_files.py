@@ -3,8 +3,6 @@
 They are read on import, so preloading the modules (`base.preload`) loads these files as well.
 """
 
-from __future__ import annotations
-
 import os
 
 _PACKAGE = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))

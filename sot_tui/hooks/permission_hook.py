@@ -4,28 +4,22 @@ It never decides anything itself. Without an engine, a dialog or an answer it ex
 if there were no hook. Agents do not stop the hook when the user answers in the terminal, so it watches the dialog.
 """
 
-from __future__ import annotations
-
 import json
 import select
+from collections.abc import Callable, Mapping
 from contextlib import suppress
+lazy from _socket import socket
 
 from sot_tui.agents import catalog
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.sessions import handle_links
 from sot_tui.agents.sessions.session import CachedFileReader
 from sot_tui.base import processes, start_lock
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.client import hook_to_engine
-
-if TYPE_CHECKING:
-    from _socket import socket
-    from collections.abc import Callable, Mapping
-
-    from sot_tui.agents.channels.mail_signals import NewMailSignalFile
-    from sot_tui.agents.definition import AgentDefinition
-    from sot_tui.comm.home import CommHome
-    from sot_tui.hooks.hook_input import HookInput
+lazy from sot_tui.agents.channels.mail_signals import NewMailSignalFile
+lazy from sot_tui.agents.definition import AgentDefinition
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.hooks.hook_input import HookInput
 
 POLL_SECS = 0.2
 DIALOG_TIMEOUT_SECS = 3.0

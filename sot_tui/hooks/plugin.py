@@ -3,25 +3,19 @@
 The plugin delivers prompts to the agent, and runs the hooks around its tool calls.
 """
 
-from __future__ import annotations
-
 import os
 import re
+from collections.abc import Mapping
 from contextlib import suppress
+lazy from glob import glob
 
 from sot_tui.agents import start_options
-from sot_tui.agents.definition import expand_home
+from sot_tui.agents.definition import AgentDefinition, expand_home
+from sot_tui.agents.start_options import Version
 from sot_tui.base import program
 from sot_tui.base.errors import SotError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.hooks import settings, skills
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.agents.definition import AgentDefinition
-    from sot_tui.agents.start_options import Version
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 MANIFEST = ".claude-plugin/plugin.json"
 HOOKS_FILE = "hooks/hooks.json"
@@ -84,8 +78,6 @@ def find_admin_managed_setting(
 
     Returns ("", None) if no such file enables it.
     """
-    from glob import glob  # noqa: PLC0415  (no hook needs it)
-
     if not key:
         return "", None
     cached = start_options.get_hook_loading_options(definition).cached_policy

@@ -4,21 +4,15 @@ The hook rewrites the command to use sot-tui's full path, so that another progra
 never run. Claude Code still applies the user's deny and ask rules.
 """
 
-from __future__ import annotations
-
 import shlex
+from collections.abc import Mapping
 
 from sot_tui.agents import catalog
 from sot_tui.agents.sandboxes.interface import SANDBOX_VARIABLE
 from sot_tui.agents.talk import poll_command, trusted_program
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.hooks.hook_input import ALLOWED_CHECK_VARIABLE
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.hooks.hook_input import HookInput
+from sot_tui.hooks.hook_input import ALLOWED_CHECK_VARIABLE, HookInput
+lazy from sot_tui.hooks.approval import decision
 
 
 def build_auto_approval(
@@ -68,8 +62,6 @@ def _approve_command(line: str, environ: Mapping[str, str], agent: str) -> str:
         return build_approved_poll(environ)
     if not line or line != environ.get(ALLOWED_CHECK_VARIABLE):
         return ""
-    from sot_tui.hooks.approval import decision  # noqa: PLC0415  (slow to import)
-
     if not decision.is_allowed_check(get_current_comm_home(), environ, agent, line):
         return ""
     # Under the shell's name it matches none of the commands that the user's settings let out of the sandbox.

@@ -3,14 +3,10 @@
 In a plan's sandbox a question would fail anyway, but with a message that names neither the cause nor a way on.
 """
 
-from __future__ import annotations
+from collections.abc import Mapping
 
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.hooks.hook_input import HookInput
+lazy from sot_tui.agents.sandboxes.interface import SANDBOX_VARIABLE
+lazy from sot_tui.hooks.hook_input import HookInput
 
 _HOW_TO_ASK = (
     "Nobody is here to answer this tool. Do what you can without the answer, and then end your turn with the line "
@@ -31,6 +27,4 @@ def _is_nobody_asked(event: HookInput, environ: Mapping[str, str]) -> bool:
     # A user who has entered the terminal may have chosen a mode that asks. Our plugin names no mode.
     if event.get_str("permission_mode") not in {"", "dontAsk"}:
         return False
-    from sot_tui.agents.sandboxes.interface import SANDBOX_VARIABLE  # noqa: PLC0415  (hooks must start fast)
-
     return bool(environ.get(SANDBOX_VARIABLE))

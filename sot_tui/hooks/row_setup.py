@@ -9,20 +9,19 @@ even if plugins fail, and Claude Code does not run a hook twice if the same comm
 the skills and the main `sot-tui` plugin are separate, so that any that is already installed can be left out.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re
+from collections.abc import Iterable, Mapping
 from functools import partial
 from itertools import pairwise
+from typing import Any
 
 from sot_tui.agents import start_options
 from sot_tui.agents.adapters.lookup import get_adapter
-from sot_tui.agents.definition import HookSpec
+from sot_tui.agents.definition import AgentDefinition, HookSpec
 from sot_tui.agents.talk import poll_command, tools, trusted_program
 from sot_tui.base import paths, program
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.planned.siblings import find_own_task
 from sot_tui.hooks import (
     hook_entries,
@@ -34,13 +33,7 @@ from sot_tui.hooks import (
     task_briefing,
 )
 from sot_tui.hooks.hook_input import ALLOWED_CHECK_VARIABLE
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
-    from typing import Any
-
-    from sot_tui.agents.definition import AgentDefinition
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 _SKILLS_PLUGIN = "sot-skills"
 _POLL_PLUGIN = "sot-poll"

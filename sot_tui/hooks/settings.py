@@ -5,29 +5,23 @@ followed. A file that cannot be rewritten without loss is refused, with the offe
 settings, and a file that changes during the write is read again.
 """
 
-from __future__ import annotations
-
 import json
 import math
 import os
 import re
 import stat
 from codecs import BOM_UTF8
+from collections.abc import Callable, Mapping
 from contextlib import suppress
+from typing import Any, NamedTuple
 
 from sot_tui.agents.catalog import WITH_HOOKS
 from sot_tui.base import paths, text_encoding
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.errors import RefusedError, UnreadableError
 from sot_tui.base.jsonline import StrictJsonError, decode_leniently_like_jq, decode_object
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.program import shell_quote, stable_executable_path
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-    from typing import Any
-
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 _MAX_ATTEMPTS = 5
 """How many times to try editing a file that keeps changing."""

@@ -5,11 +5,10 @@ matching seal, and is never overwritten or removed. Claude Code's plugin and Cop
 way.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import stat
+from collections.abc import Mapping
 from contextlib import suppress
 from enum import Enum
 from hashlib import sha256
@@ -17,12 +16,8 @@ from hashlib import sha256
 from sot_tui.agents.catalog import WITH_HOOKS
 from sot_tui.base import program
 from sot_tui.base.errors import UnreadableError
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.hooks.package_files import CONTENTS
 
 SKILLS = ("sot-comm", "sot-session-start")
 """The folder names of all our skills."""
@@ -54,8 +49,6 @@ def render_skill_file(name: str) -> bytes:
     is replaced by a list of sot-tui's paths, and `CLEAR_PYTHON_VARIABLES` by that shell command. A JSON template cannot
     hold the hash in a comment, so its `SEAL` is replaced by the hash, and its `PROGRAM` by sot-tui's path.
     """
-    from sot_tui.hooks.package_files import CONTENTS  # noqa: PLC0415  (most hooks do not need these files)
-
     source = CONTENTS[os.path.basename(name)]
     if name in SKILLS:
         return _append_content_hash(source)

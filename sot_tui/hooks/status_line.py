@@ -5,24 +5,18 @@ user's status line keeps working if sot-tui is removed. The user's original comm
 uninstall restores it.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import shlex
+from collections.abc import Mapping
 from contextlib import suppress
+from typing import Any
 
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError, SotError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.hooks import settings
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-    from typing import Any
-
-    from sot_tui.agents.definition import AgentDefinition
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.agents.definition import AgentDefinition
+lazy from sot_tui.comm.home import CommHome
 
 KEY = "statusLine"
 

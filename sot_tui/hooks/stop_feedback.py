@@ -5,17 +5,11 @@ used to tell notices from real prompts, and to count how often the turn was exte
 starts.
 """
 
-from __future__ import annotations
-
 import json
+from collections.abc import Sequence
 
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.identity import scratch
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 _NOTICE_PREFIXES = ("Stop hook feedback:", "<hook_prompt")
 """The prefixes with which Claude Code and Codex pass a Stop hook's notice to the model."""

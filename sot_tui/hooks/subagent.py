@@ -5,15 +5,10 @@ that mention a `comm-*.sh` mail script (SUB-02) or an equivalent `sot-tui` subco
 subagent is recognised by the `agent_id` in the hook's input. The parent's input has none, so it is never blocked.
 """
 
-from __future__ import annotations
-
 import re
 
 from sot_tui.agents.talk.tools import CLAUDE_PREFIX
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from sot_tui.hooks.hook_input import HookInput
+lazy from sot_tui.hooks.hook_input import HookInput
 
 NO_TOOLS = "a subagent uses no mail. Report to the agent that started you, which sends and polls"
 

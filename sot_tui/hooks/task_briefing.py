@@ -5,24 +5,20 @@ or a compaction. `agents/talk/row_briefing.py` has the other vendors' ways. An a
 first prompt.
 """
 
-from __future__ import annotations
+from collections.abc import Mapping
 
 from sot_tui.agents import catalog
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.base.errors import SotError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.task_text import BRIEFING_START
 from sot_tui.fleet.planned.siblings import find_own_task
 from sot_tui.fleet.planned.task_list import begins_with_command
-from sot_tui.fleet.planned.values import PROMPT_CHARS
+from sot_tui.fleet.planned.values import PROMPT_CHARS, PlannedTask
 from sot_tui.hooks import briefing, disabled_hooks
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.agents.definition import AgentDefinition
-    from sot_tui.comm.home import CommHome
-    from sot_tui.fleet.planned.values import PlannedTask
+lazy from sot_tui.agents.custom_agents import load_agent_definitions
+lazy from sot_tui.agents.definition import AgentDefinition
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.git.checks.inputs import read_approved_check
 
 _OPENING = "You work on the task {name}. Your user is away, and will read your answer and your changes later."
 _CHOICES = "Make the choices that are easy to change yourself, and mention them."
@@ -83,8 +79,6 @@ def build_own_briefing(home: CommHome, environ: Mapping[str, str], agent: str, a
 def _load_definition(home: CommHome, environ: Mapping[str, str], agent: str) -> AgentDefinition:
     if agent in catalog.BUILT_IN:
         return catalog.BUILT_IN[agent]
-    from sot_tui.agents.custom_agents import load_agent_definitions  # noqa: PLC0415  (no hook needs it)
-
     return load_agent_definitions(home.disk, environ).tables.get(agent, catalog.SHELL)
 
 
@@ -106,8 +100,6 @@ def _is_briefed_at_start(home: CommHome, task: PlannedTask, environ: Mapping[str
 
 
 def _describe_check(task: PlannedTask) -> str:
-    from sot_tui.git.checks.inputs import read_approved_check  # noqa: PLC0415  (other sessions' hooks need no git)
-
     try:
         check = read_approved_check(task.project) if task.has_worktree else None
     except SotError, OSError:

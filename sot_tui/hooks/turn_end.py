@@ -10,13 +10,12 @@ The caller prints the notice and then calls `record_that_turn_was_extended`. If 
 notice is repeated rather than lost.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Mapping
 from contextlib import suppress
+from typing import NamedTuple
 
 from sot_tui.base.errors import SotError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import inbox, questions
 from sot_tui.comm.facts import StatusSubcommand
 from sot_tui.comm.registry import RegistryWriteFailed
@@ -25,13 +24,11 @@ from sot_tui.hooks import stop_feedback, turn_report
 from sot_tui.identity import entry_updates, scratch, turns
 from sot_tui.identity.announced_mail import mail_notice_record_file_name
 from sot_tui.identity.entry_updates import StatusUpdate
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.identity.scratch import StagedScratchFile
-    from sot_tui.identity.session_identity import SessionIdentity
+from sot_tui.identity.scratch import StagedScratchFile
+lazy from sot_tui.agents.sessions import handle_links
+lazy from sot_tui.client import replying
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.identity.session_identity import SessionIdentity
 
 HOLD_LIMIT_VARIABLE = "CLAUDE_CODE_STOP_HOOK_BLOCK_CAP"
 """The environment variable that sets how many times in a row Claude Code lets a hook hold a turn."""
@@ -130,8 +127,6 @@ def decide_whether_turn_may_end(
             return hold._replace(notes=notes)
     notes += _record_turn_end(home, context, end, earlier_notices)
     for question in open_questions:
-        from sot_tui.client import replying  # noqa: PLC0415  (most turns have no open question)
-
         with suppress(SotError):  # retried when the next turn ends
             replying.send_reply_to_mail_question(home, os.environ, context.project.repo, question, _NO_ANSWER)
     return AllowTurnEndDecision(notes)
@@ -286,8 +281,6 @@ def _record_turn_end(
     since = turn.since if turn else ""
     marker = turn_report.find_turn_report_marker(home, end.transcript, end.last_message, since, earlier_notices)
     if marker and marker.verb is StatusSubcommand.WAITING:
-        from sot_tui.agents.sessions import handle_links  # noqa: PLC0415  (rarely needed, and hooks must start fast)
-
         handle_links.set_answered_wait(home, os.environ, context.name, None)
     updates = [StatusUpdate(marker.verb, marker.text)] if marker else []
     result = entry_updates.apply_status_updates(

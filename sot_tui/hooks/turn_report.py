@@ -5,22 +5,16 @@ The last such line in the turn sets the agent's status, even if the Stop hook ma
 skipped.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
+from typing import Any, NamedTuple
 
 from sot_tui.agents.transcripts import senders, tags
 from sot_tui.base.jsonline import decode_leniently_like_jq
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm.report_line import KEYWORD, TurnReport, find_report
 from sot_tui.hooks.stop_feedback import is_stop_hook_feedback
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
-    from typing import Any
-
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 MAX_TRANSCRIPT_BYTES = 32 << 20
 """The most bytes read from the end of a transcript. Only the end of a longer turn is searched."""

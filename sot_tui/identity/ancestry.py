@@ -7,21 +7,16 @@ host process is not its ancestor (ROW-01), or if the walk cannot be completed (S
 `analyze_ancestry` is pure.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Mapping, Sequence
 from enum import Enum
+from typing import NamedTuple
 
 from sot_tui.agents import catalog
 from sot_tui.base import processes
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
-
-    from sot_tui.agents.definition import AgentDefinition
-    from sot_tui.base.process_backends.interface import ProcessStatus
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.agents.definition import AgentDefinition
+lazy from sot_tui.base.process_backends.interface import ProcessStatus
+lazy from sot_tui.comm.home import CommHome
 
 MAX_ANCESTORS = 64
 """The most ancestors that are read. A process with more is refused (SUB-07)."""

@@ -4,18 +4,13 @@ The file `state/mail-<session>.tick` holds the length of the inbox at the last n
 hook that runs when an agent's turn ends, updates this same file under a lock before it notifies the session.
 """
 
-from __future__ import annotations
-
 import fcntl
 import os
 
 from sot_tui.base import paths
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import inbox
 from sot_tui.identity import scratch
-
-if TYPE_CHECKING:
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 NOTICE = "[sot-comm] You have new mail. Call the sot tool poll, or without it run sot-tui poll, and act on it."
 """The only text that a mail notification contains. It never includes any part of a message."""

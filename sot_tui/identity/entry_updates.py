@@ -4,27 +4,20 @@ All updates go through one writer (WRI-01), which only merges fields (WRK-05). A
 This is checked again under the registry lock, so an entry that was removed or taken by another terminal is not written.
 """
 
-from __future__ import annotations
+from collections.abc import Callable, Sequence
+from typing import Any, NamedTuple
 
-from sot_tui.base.clock import format_timestamp
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.base.clock import Timestamp, format_timestamp
 from sot_tui.comm import facts, registry
+from sot_tui.comm.facts import StatusSubcommand
 from sot_tui.comm.registry import Registry, RegistryWriteFailed
 from sot_tui.identity import session_identity
-from sot_tui.identity.session_identity import HandleOwnerKind
+from sot_tui.identity.session_identity import HandleOwnerKind, SessionIdentity
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.registry_lock import RegistryLockTimeout
 
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-    from typing import Any
-
-    from sot_tui.base.clock import Timestamp
-    from sot_tui.comm.facts import StatusSubcommand
-    from sot_tui.comm.home import CommHome
-    from sot_tui.comm.registry_lock import RegistryLockTimeout
-    from sot_tui.identity.session_identity import SessionIdentity
-
-    EntryEditor = Callable[[dict[str, Any], Timestamp], dict[str, Any] | None]
-    """Takes the current entry and time, and returns the new entry, or None to leave it unchanged."""
+type EntryEditor = Callable[[dict[str, Any], Timestamp], dict[str, Any] | None]
+"""Takes the current entry and time, and returns the new entry, or None to leave it unchanged."""
 
 
 class EntryUpdated(NamedTuple):

@@ -4,20 +4,15 @@ Unless an address is requested, it is the one in the session's identity file, or
 (VRB-02). An address that belongs to an agent terminal can only be registered from inside that terminal (HLD-01).
 """
 
-from __future__ import annotations
+from collections.abc import Iterator
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import names, registry
+from sot_tui.comm.registry import Registry
 from sot_tui.identity import handle_spelling, row_claims, session_identity
-from sot_tui.identity.handle_owners import UNKNOWN_PROJECT
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from sot_tui.comm.registry import Registry
-    from sot_tui.identity.handle_owners import AddressOwnerLookup
-    from sot_tui.identity.row_claims import AddressAvailabilityReport
-    from sot_tui.identity.session_identity import SessionIdentity
+from sot_tui.identity.handle_owners import UNKNOWN_PROJECT, AddressOwnerLookup
+from sot_tui.identity.row_claims import AddressAvailabilityReport
+from sot_tui.identity.session_identity import SessionIdentity
 
 
 class HandleChoice(NamedTuple):

@@ -7,24 +7,18 @@ Each project has three default addresses (NAM-06). Registering a session and sta
 pick one that no other project owns. The module only looks up owners, and never registers an address.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Container, Iterator, Mapping
 from contextlib import suppress
 
 from sot_tui.base import config, paths, text_encoding
 from sot_tui.base.disk import read_first_bytes
 from sot_tui.base.jsonline import get_str
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import names
 from sot_tui.identity import handle_spelling, self_files
-
-if TYPE_CHECKING:
-    from collections.abc import Container, Iterator, Mapping
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.comm.registry import Registry
-    from sot_tui.identity.session_identity import Project
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.registry import Registry
+lazy from sot_tui.identity.session_identity import Project
 
 UNKNOWN_PROJECT = "an unknown project"
 

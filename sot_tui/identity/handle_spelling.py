@@ -7,21 +7,14 @@ On a disk that ignores letter case, as a Mac's does by default, two such address
 are ASCII, so letter case is the only way in which two can name the same file.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Iterable
 
 from sot_tui.base import user_input
-from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.comm.registry import Registry
+from sot_tui.comm.registry import Registry, RegistryReadFailed
 from sot_tui.identity import session_identity
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.comm.registry import RegistryReadFailed
-    from sot_tui.identity.session_identity import SessionIdentity
+from sot_tui.identity.session_identity import SessionIdentity
+lazy from sot_tui.comm.home import CommHome
 
 
 def resolve_handle_spelling(home: CommHome, snapshot: Registry | RegistryReadFailed, text: str) -> str:

@@ -5,23 +5,17 @@ file, and each registration overwrites it. If the file names another project, it
 that project. If another session of this project uses it, the new session gets its own file and address.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
 
 from sot_tui.agents.sessions import handle_links
 from sot_tui.base.errors import SotError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import names, registry
 from sot_tui.identity import session_identity, terminal_self_files
 from sot_tui.identity.handle_owners import AddressOwnerLookup
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.identity.session_identity import SessionIdentity
+from sot_tui.identity.session_identity import SessionIdentity
+lazy from sot_tui.comm.home import CommHome
 
 _MAX_SESSIONS = 100
 """The most terminal sessions in projects with the same name."""

@@ -6,19 +6,18 @@ The address is chosen under the registry lock, so concurrent joins never give on
 written before it is chosen, and a failed join leaves no identity file or inbox.
 """
 
-from __future__ import annotations
-
 import os
 import shlex
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from typing import Any, NamedTuple
 
 from sot_tui.agents.sessions import handle_links
 from sot_tui.base.clock import format_timestamp, parse_timestamp
 from sot_tui.base.errors import ExitCode, describe_error
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import facts, names, registry
 from sot_tui.comm.facts import StatusSubcommand
-from sot_tui.comm.home import PROTOCOL_VERSION
+from sot_tui.comm.home import PROTOCOL_VERSION, CommHome
 from sot_tui.comm.registry import Registry, RegistryWriteFailed
 from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.identity import (
@@ -41,14 +40,7 @@ from sot_tui.identity.handle_choice import (
 from sot_tui.identity.handle_owners import AddressOwnerLookup
 from sot_tui.identity.row_claims import NO_RULINGS
 from sot_tui.identity.rows import SIDE_SHELL_HAS_NO_HANDLE, SIDE_SHELL_SUFFIX
-from sot_tui.identity.session_identity import HandleOwnerKind, SessionIdentity
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
-    from typing import Any
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.identity.session_identity import UserIdentityFileAndProject
+from sot_tui.identity.session_identity import HandleOwnerKind, SessionIdentity, UserIdentityFileAndProject
 
 
 class JoinRequest(NamedTuple):

@@ -4,16 +4,11 @@ An address counts as a user's if a dashboard has stored it in its identity file,
 folder. The address's name proves nothing, because a repository may be called `operator`.
 """
 
-from __future__ import annotations
-
 from sot_tui.base.disk import read_first_bytes
 from sot_tui.base.errors import UnreadableError, describe_error
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.identity import ancestry
 from sot_tui.identity.self_files import MAX_SELF_FILE_BYTES, parse_self_file
-
-if TYPE_CHECKING:
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 PREFIX = "operator-"
 """The prefix of an operator's self file, and of the default operator handle."""

@@ -7,21 +7,16 @@ The daemon is asked before the registry lock is taken, so its answer that an add
 answer is ignored if the address has since moved to another terminal, or is registered on another machine.
 """
 
-from __future__ import annotations
+from collections.abc import Iterable, Mapping
+from typing import NamedTuple
 
 from sot_tui.base.jsonline import get_str
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.client import client as wire, endpoints
 from sot_tui.comm import registry
+from sot_tui.comm.registry import Registry, RegistryReadFailed
 from sot_tui.identity import session_identity
-from sot_tui.identity.session_identity import HandleOwnerKind
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.comm.registry import Registry, RegistryReadFailed
-    from sot_tui.identity.session_identity import SessionIdentity
+from sot_tui.identity.session_identity import HandleOwnerKind, SessionIdentity
+lazy from sot_tui.comm.home import CommHome
 
 _UNKNOWN_ROW = "unknown"
 """The placeholder row id for when the daemon reports a handle as held without naming the row."""

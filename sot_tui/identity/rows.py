@@ -5,23 +5,18 @@ own message. If a request that changes something gets no answer, its outcome is 
 to the caller.
 """
 
-from __future__ import annotations
-
+from collections.abc import Mapping
 from contextlib import suppress
+from typing import Any, NamedTuple
+lazy import base64
 
 from sot_tui.base.errors import SotError
 from sot_tui.base.jsonline import get_str
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
 from sot_tui.client import client as wire, endpoints
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-    from typing import Any
-
-    from sot_tui.client.client import ClientIdentity, DaemonResponse
-    from sot_tui.comm.home import CommHome
-    from sot_tui.identity.session_identity import SessionIdentity
+from sot_tui.client.client import ClientIdentity, DaemonResponse
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.identity.session_identity import SessionIdentity
 
 READY = "ready"
 """The only phase in which a row accepts input."""
@@ -180,8 +175,6 @@ def wait_until_terminal_ready(daemon: DaemonRequestSettings, row: str, timeout: 
 
 def type_line_into_terminal(daemon: DaemonRequestSettings, row: str, line: str, origin: str) -> str:
     """Type a line into a terminal and press Enter. Returns whether the daemon says Enter was sent."""
-    import base64  # noqa: PLC0415  (only needed here)
-
     data = base64.b64encode(line.encode("utf-8", "replace")).decode()
     request = {"workspace_id": row, "data_b64": data, "enter": True, "origin": origin}
     response = _send_daemon_request(daemon._replace(timeout=max(daemon.timeout, INPUT_SECS)), "pty.input", request)

@@ -6,18 +6,13 @@ session gets the same notice. A missing or unreadable file counts as never writt
 A failed write is reported to the caller. It must handle that, or it would repeat the same notice forever.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Mapping
 from contextlib import suppress
+from typing import NamedTuple
 
 from sot_tui.base.disk import read_first_bytes
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 SESSION_ID_VARIABLE = "CLAUDE_CODE_SESSION_ID"
 """The environment variable in which Claude Code passes the session id to hooks and commands."""

@@ -8,22 +8,17 @@ This module also records, in this machine's state folder, which project last reg
 an inbox is after the registry entry and the identity file are gone.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Mapping
 from contextlib import suppress
 from enum import Enum
+from typing import NamedTuple
 
 from sot_tui.base import paths
 from sot_tui.base.jsonline import get_str
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import names
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.comm.registry import Registry
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.registry import Registry
 
 MAX_SELF_FILE_BYTES = 1 << 16
 """The most bytes read from a self file. A valid one has only three lines."""

@@ -6,23 +6,17 @@ shared server is therefore identified only by its Codex thread id. It gets its o
 messaging address.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Mapping, MutableMapping
 
 from sot_tui.agents import catalog
 from sot_tui.agents.conversations import is_valid_conversation_id
 from sot_tui.agents.sessions import handle_links
 from sot_tui.base import paths, processes
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import names
 from sot_tui.identity import session_identity, terminal_self_files
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping, MutableMapping
-
-    from sot_tui.agents.definition import AgentDefinition
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.agents.definition import AgentDefinition
+lazy from sot_tui.comm.home import CommHome
 
 _INHERITED_VARIABLES = (
     "SOT_WORKSPACE_ID",

@@ -8,21 +8,20 @@ The checks fail closed: a process is refused if its identity file or ancestors c
 registry assigns to another terminal is not used. This module never sends a message or registers an address.
 """
 
-from __future__ import annotations
-
 import os
 import stat
+from collections.abc import Mapping
 from contextlib import suppress
 from enum import Enum
+from typing import NamedTuple
 
 from sot_tui.agents.sessions.linked_worktrees import is_claude_worktree_of
 from sot_tui.base import real_paths
 from sot_tui.base.disk import read_first_bytes
 from sot_tui.base.errors import RefusedError, UnreadableError, UsageError, describe_error
 from sot_tui.base.jsonline import get_str
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import names, registry
-from sot_tui.comm.home import ensure_comm_home
+from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.comm.registry import Registry, RegistryReadFailed
 from sot_tui.identity import ancestry, terminal_self_files
 from sot_tui.identity.self_files import (
@@ -31,11 +30,7 @@ from sot_tui.identity.self_files import (
     is_self_file_damaged,
     parse_self_file,
 )
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.agents import custom_agents
 
 NO_ROW = "nopane"
 """Replaces the row id in the self file name of a process outside any row (LAY-15)."""
@@ -190,8 +185,6 @@ def _has_left_terminals_project(
     """
     if not (self_file.row and self_file.root) or self_file.root == current.root:
         return False
-    from sot_tui.agents import custom_agents  # noqa: PLC0415  (most commands run in their project)
-
     definitions = custom_agents.load_agent_definitions(home.disk, environ).tables
     folders = ancestry.read_agent_start_folders(home.procs.pid(), definitions)
     if folders is None:

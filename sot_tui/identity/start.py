@@ -12,21 +12,17 @@ further setup (CAS-02). The hook of any other session only renews an address tha
 ordinary session never gets one that it did not ask for.
 """
 
-from __future__ import annotations
+from collections.abc import Mapping, Sequence
+from typing import NamedTuple
 
 from sot_tui.base.errors import SotError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm.facts import StatusSubcommand
 from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.identity import entry_updates, joining, scratch, session_identity, turns
 from sot_tui.identity.entry_updates import StatusUpdate
 from sot_tui.identity.joining import JoinRequest
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.identity.session_identity import SessionIdentity
+from sot_tui.identity.session_identity import SessionIdentity
+lazy from sot_tui.comm.home import CommHome
 
 _SAME_PROCESS_SOURCES = frozenset({"compact", "clear"})
 """The `source` values of Claude Code's SessionStart hook for which the same process continues."""

@@ -4,21 +4,15 @@ This happens only after `sot-tui setup` has run. Each session gets its own addre
 Non-interactive sessions (`claude -p`) get none.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Mapping
 
 from sot_tui.agents.sessions import handle_links
 from sot_tui.base import program
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import names, registry
 from sot_tui.identity import join_isolation, joining, session_identity, terminal_self_files
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.identity.session_identity import SessionIdentity
+from sot_tui.identity.session_identity import SessionIdentity
+lazy from sot_tui.comm.home import CommHome
 
 
 def join_if_unregistered(home: CommHome, environ: Mapping[str, str], cwd: str) -> tuple[str, ...]:

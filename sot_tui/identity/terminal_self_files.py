@@ -4,25 +4,19 @@ An identity file stores a session's address and project. A file named after a pr
 named after a project persists, as the shared file does.
 """
 
-from __future__ import annotations
-
 import fcntl
 import os
 import zlib
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 
 from sot_tui.agents import catalog
 from sot_tui.agents.sessions import handle_links
 from sot_tui.base import paths, processes
 from sot_tui.base.errors import UnreadableError, describe_error
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.process_proof import UNREADABLE_FIELD
 from sot_tui.comm import names
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
-
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 _AGENT_PID_VARIABLE = "CLAUDE_PID"
 """Claude Code sets this for its hooks and commands. Its value survives `/clear`."""

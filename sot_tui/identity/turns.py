@@ -8,17 +8,13 @@ Sessions outside agent terminals share one identity file, and so one turn file. 
 agent's session id: nothing is recorded without an id, and another session's record is ignored.
 """
 
-from __future__ import annotations
-
 import os
+from typing import NamedTuple
 
 from sot_tui.base.clock import format_timestamp, has_timestamp_format
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.identity import scratch
-
-if TYPE_CHECKING:
-    from sot_tui.comm.home import CommHome
-    from sot_tui.identity.session_identity import SelfFile
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.identity.session_identity import SelfFile
 
 
 class RunningTurn(NamedTuple):

@@ -4,18 +4,13 @@ The check stops an agent from answering in the course of its normal work. docs/g
 be prevented within one OS account.
 """
 
-from __future__ import annotations
+from collections.abc import Mapping, Sequence
 
 from sot_tui.agents import catalog, custom_agents
 from sot_tui.agents.definition import AgentDefinition
 from sot_tui.base import processes
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.identity import ancestry
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
-
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 AGENT_VARIABLES = frozenset(
     {

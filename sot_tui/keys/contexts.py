@@ -3,8 +3,6 @@
 Users write these names in their settings (`[keys.in_changes]`), so never change one.
 """
 
-from __future__ import annotations
-
 from enum import Enum
 
 

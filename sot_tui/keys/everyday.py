@@ -1,7 +1,5 @@
 """The list's everyday actions: the first page of the help, and the order of the key line."""
 
-from __future__ import annotations
-
 FIRST_HELP_PAGE = {
     "new_agent": "Start an agent.",
     "next_waiting": "Go to the next agent who needs you.",

@@ -5,16 +5,11 @@ Screens and widgets are written for the default keys only. When the user presses
 that text fields handle themselves.
 """
 
-from __future__ import annotations
-
+from collections.abc import Mapping
 from functools import cache
 
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.keys import contexts, names, table
 from sot_tui.keys.contexts import KeyContext
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
 
 
 @cache

@@ -4,8 +4,6 @@ A key's standard name is its character or a word such as `enter`, after any of `
 order. Shift with a letter is the capital letter.
 """
 
-from __future__ import annotations
-
 import re
 
 _ALIASES = {

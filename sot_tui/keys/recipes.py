@@ -1,8 +1,6 @@
 """Common wishes that have no key of their own, and how each is met. A search in the palette or the help finds them."""
 
-from __future__ import annotations
-
-from sot_tui.base.light_typing import NamedTuple
+from typing import NamedTuple
 
 
 class Recipe(NamedTuple):

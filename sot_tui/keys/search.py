@@ -1,13 +1,8 @@
 """Ranks the entries of the palette and the help for what the user has typed, word by word and in any order."""
 
-from __future__ import annotations
-
 import re
-
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
+from collections.abc import Sequence
+from typing import NamedTuple
 
 _FILLER = (
     "a an the this that my me i it its to of for in on with from and or how do can want what is are "

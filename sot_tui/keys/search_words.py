@@ -3,8 +3,6 @@
 The palette and the help find an action by these words, but never show them. List only what the action really does.
 """
 
-from __future__ import annotations
-
 from sot_tui.keys.contexts import KeyContext
 from sot_tui.keys.table import UserAction, actions_for_context
 

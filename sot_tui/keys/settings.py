@@ -5,21 +5,16 @@ An entry directly in `[keys]` applies to the action of that name on every screen
 the action's keys stay unchanged.
 """
 
-from __future__ import annotations
-
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from itertools import combinations
+from typing import NamedTuple
 
 from sot_tui.base import config
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.keys import contexts, names, table
 from sot_tui.keys.contexts import KeyContext
 from sot_tui.keys.keymap import Keymap, get_default_keys, list_active_actions
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
-
-    from sot_tui.keys.table import UserAction
+from sot_tui.keys.table import UserAction
 
 _RESERVED_KEY_SETTINGS = ("leave_key", "second_leave_key", "next_need_key")
 _ALWAYS_BOUND = frozenset({"back", "command_palette"})

@@ -6,9 +6,8 @@ disagree. Each action is implemented on its screen as `action_<name>`. It runs o
 settings, so never change one.
 """
 
-from __future__ import annotations
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.keys.contexts import KeyContext
 
 

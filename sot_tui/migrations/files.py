@@ -4,22 +4,16 @@ A damaged file is left as it is, and its own reader reports it later. A test can
 `migration.write`, which comes before every write.
 """
 
-from __future__ import annotations
-
 import errno
 import os
+from collections.abc import Callable, Mapping
 from contextlib import suppress
+from typing import Any
 
 from sot_tui.base import jsonline, paths
 from sot_tui.base.json_file import NewerFormatError, require_supported_format
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.race_points import notify_test_of_race_point
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-    from typing import Any
-
-    from sot_tui.base.disk import Disk
+lazy from sot_tui.base.disk import Disk
 
 WRITE_POINT = "migration.write"
 DAMAGE = (jsonline.StrictJsonError, LookupError, TypeError, ValueError, AttributeError, OverflowError)

@@ -9,23 +9,16 @@ file also says where to go on:
 A killed step runs again, and all of them do if that file is lost. So a step must leave converted data as it is.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
+from typing import Any, NamedTuple
 
 from sot_tui.base import jsonline, paths
-from sot_tui.base.clock import format_timestamp
+from sot_tui.base.clock import Clock, format_timestamp
 from sot_tui.base.errors import RefusedError, describe_error
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.migrations.files import BackedUpFiles, write_durably
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Mapping
-    from typing import Any
-
-    from sot_tui.base.clock import Clock
-    from sot_tui.base.disk import Disk
+lazy from sot_tui.base.disk import Disk
 
 LOCK_WAIT_SECS = 60.0
 _POLL_SECS = 0.05

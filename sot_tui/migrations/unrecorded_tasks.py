@@ -4,13 +4,10 @@ Up to release 0.6, only the home knew a repository's tasks. The engine goes on c
 the repository may be on a disk that is mounted much later. So one step copies here what the other will need.
 """
 
-from __future__ import annotations
+from collections.abc import Mapping
+from typing import NamedTuple
 
 from sot_tui.base import paths
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
 
 
 class PlannedRun(NamedTuple):

@@ -5,16 +5,11 @@ start times, so a file per session records when each task was first seen. If tha
 commands are ignored. Otherwise a server that never exits would suppress the push for every later turn.
 """
 
-from __future__ import annotations
-
 from sot_tui.agents.report import WORKING, BackgroundTask, StatusReport
 from sot_tui.base.json_file import JsonFile
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet import evidence
-
-if TYPE_CHECKING:
-    from sot_tui.comm.home import CommHome
-    from sot_tui.notify.hook import NotifyHookPayload
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.notify.hook import NotifyHookPayload
 
 REASON = "work goes on in the background"
 

@@ -6,16 +6,12 @@ The first event for a turn leaves a record (a claim), keyed by agent program, se
 (NCL-09). Claims are kept in memory, so a restart forgets them (NCL-11).
 """
 
-from __future__ import annotations
-
 from itertools import takewhile
 from threading import Lock
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from sot_tui.base.clock import Clock
-    from sot_tui.notify.event import NotifyEvent
+lazy from sot_tui.base.clock import Clock
+lazy from sot_tui.notify.event import NotifyEvent
 
 CLAIM_TTL_SECS = 24 * 3600.0
 """Counted from the first claim (NCL-05)."""

@@ -6,31 +6,26 @@ and output are limited, its whole process group is killed, and the push secrets 
 Failures are reported as fixed messages; the program's own error text is never logged.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import select
 import signal
 import subprocess
+from collections.abc import Callable, Mapping
 from contextlib import suppress
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from sot_tui.notify import event as events, socket_lines as frames, text
 from sot_tui.notify.decide import BAD_CONFIGURATION, NO_HELPER, GeneratedPushText
+from sot_tui.notify.event import NotifyEvent
 from sot_tui.notify.labels import (
+    SessionLabelStore,
     SessionLabelStoreError,
     SessionLabelUpdatePlan,
     is_valid_push_body,
     is_valid_session_label,
 )
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-
-    from sot_tui.base.clock import Clock
-    from sot_tui.notify.event import NotifyEvent
-    from sot_tui.notify.labels import SessionLabelStore
+lazy from sot_tui.base.clock import Clock
 
 COMPOSE_SECS = 15.0
 """The timeout for one run of the helper."""

@@ -5,15 +5,11 @@ The first matching rule wins. The rules look at the kind of event, so a session'
 an active goal, so the user gets one push per finished turn.
 """
 
-from __future__ import annotations
-
 import os
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.notify import event as events, text
-
-if TYPE_CHECKING:
-    from sot_tui.notify.event import NotifyEvent
+from sot_tui.notify.event import NotifyEvent
 
 SEND = "send"
 SILENT = "silent"

@@ -8,22 +8,19 @@ file that replaced it. A truncated log is read from the start. If the log grows 
 and the gap is reported. A partial line is held until it is complete.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from contextlib import suppress
 from enum import Enum
+from typing import NamedTuple
+lazy from datetime import UTC, datetime
 
 from sot_tui.base import jsonline
 from sot_tui.base.errors import UnreadableError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
 from sot_tui.notify import decide, decision_log, engine_pushes
 from sot_tui.notify.decide import NO_COMPOSER, NO_HELPER
-
-if TYPE_CHECKING:
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 _ENRICHMENT_NOTE = re.compile(r" \((?:enriched|enrichment \w+: ([^()]+))\)")
 """Matches the note in a reason that says whether the body was composed, and if not, why."""
@@ -97,8 +94,6 @@ def _explain_missing_summary(match: re.Match[str]) -> str:
 
 def parse_timestamp(timestamp: str) -> float | None:
     """Convert a log timestamp to seconds since the epoch. Return None if it is invalid."""
-    from datetime import UTC, datetime  # noqa: PLC0415  (only needed to follow the log)
-
     try:
         parsed = datetime.fromisoformat(timestamp)
         return (parsed if parsed.tzinfo else parsed.replace(tzinfo=UTC)).timestamp()

@@ -5,19 +5,16 @@ texts are left out (NFA-09). The text of the push is logged; the user's own text
 cannot be written.
 """
 
-from __future__ import annotations
-
 import os
 import time
+from typing import NamedTuple
 
 from sot_tui.base import paths
 from sot_tui.base.jsonline import encode_compact
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from sot_tui.comm.home import CommHome
-    from sot_tui.notify.decide import PushNotification
-    from sot_tui.notify.event import NotifyEvent
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.notify import decide, engine_pushes
+lazy from sot_tui.notify.decide import PushNotification
+lazy from sot_tui.notify.event import NotifyEvent
 
 FILE_NAME = "notify-decisions.jsonl"
 """The log's file name in the state folder."""
@@ -104,8 +101,6 @@ def log_engine_push_result(
     home: CommHome, state_dir: str, about: str, notice: PushNotification, sent: PushSendResult, key: str = ""
 ) -> bool:
     """Log the result of a push that did not come from a hook. Return whether that succeeded."""
-    from sot_tui.notify import decide, engine_pushes  # noqa: PLC0415  (hooks never need this)
-
     reason = engine_pushes.REASONS[about] + sent.decision_log_suffix
     entry = DecisionLogEntry(decide.SEND, reason, notice.urgency or decide.INFO, notice.title, notice.body)
     return append_decision_log_entry(home, state_dir, engine_pushes.make_placeholder_event_for_log(about, key), entry)

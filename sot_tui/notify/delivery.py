@@ -6,20 +6,16 @@ program can change the title and body, but never whether or how urgently an even
 are logged too.
 """
 
-from __future__ import annotations
+from collections.abc import Callable, Mapping
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.notify import decide, decision_log, event as events
-from sot_tui.notify.decide import BAD_CONFIGURATION, NO_COMPOSER, GeneratedPushText
+from sot_tui.notify.decide import BAD_CONFIGURATION, NO_COMPOSER, GeneratedPushText, PushDecision, PushNotification
 from sot_tui.notify.decision_log import DRY_RUN_REASON, DecisionLogEntry, PushSendResult
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.notify.decide import PushDecision, PushNotification
-    from sot_tui.notify.event import NotifyEvent
-    from sot_tui.notify.socket_lines import NotifyRequestFrame
+from sot_tui.notify.event import NotifyEvent
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.notify import composer, labels
+lazy from sot_tui.notify.socket_lines import NotifyRequestFrame
 
 FALLBACK = "fallback"
 """The body is the assistant's own text."""
@@ -73,8 +69,6 @@ def create_push_delivery_setup(
     warn: Callable[[str], None],
 ) -> NotifyServerDeliverySetup:
     """Set up push delivery for `notifyd` or the engine, including generated summaries and session labels."""
-    from sot_tui.notify import composer, labels  # noqa: PLC0415  (a hook's fallback needs neither)
-
     model = composer.read_summary_command_config(environ)
     summary_composer = None if model is None else composer.SummaryCommandRunner(model, environ, home.clock)
     generate_text = composer.make_push_text_generator(summary_composer, labels.SessionLabelStore(home, state_dir))

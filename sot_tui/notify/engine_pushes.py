@@ -6,24 +6,17 @@ pushed twice after a restart or when another engine takes over. This module also
 that arrived before the engine first ran is not pushed. All functions are pure.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from itertools import starmap
+from typing import Any, NamedTuple
 
 from sot_tui.base.clock import format_age
 from sot_tui.base.json_values import decode_stored
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import frames
-from sot_tui.fleet.values.registry_lock import RegistryLockPhase
+from sot_tui.fleet.values.registry_lock import RegistryLockPhase, RegistryLockState
 from sot_tui.notify import event as events, text
 from sot_tui.notify.decide import BLOCKED, DONE, INFO, PushNotification
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Mapping, Sequence
-    from typing import Any
-
-    from sot_tui.fleet.values.registry_lock import RegistryLockState
-    from sot_tui.notify.event import NotifyEvent
+from sot_tui.notify.event import NotifyEvent
 
 WEDGED_SECS = 90.0
 """A lock held this long is pushed. Every engine writes once a minute, which clears a dead holder's lock."""

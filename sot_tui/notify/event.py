@@ -5,14 +5,10 @@ here when it is built, and when it is encoded for or decoded from the notify soc
 and has only its fourteen fields: no environment, transcript path or raw hook payload.
 """
 
-from __future__ import annotations
+from typing import Final, NamedTuple
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.notify import text
-
-if TYPE_CHECKING:
-    from typing import Final
 
 VERSION = 1
 """`event.version`, the version of the whole request (NFR-12)."""

@@ -5,19 +5,14 @@ Only the first JSON value is read, and unknown keys are ignored. Errors name the
 never include the payload. The conversion is chosen by the agent program that sent it, not by its format.
 """
 
-from __future__ import annotations
-
 import json
+from typing import Any, NamedTuple, NoReturn
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.notify import event as events, text
-
-if TYPE_CHECKING:
-    from typing import Any, NoReturn
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.notify.event import NotifyEvent
+from sot_tui.notify.event import NotifyEvent
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.notify import transcript
 
 HARNESSES = (events.CLAUDE, events.PI)
 SCHEMA_VERSION = 1
@@ -112,8 +107,6 @@ def build_event_from_hook_payload(home: CommHome, payload: NotifyHookPayload) ->
         completion_id = payload.completion_id
         texts = (payload.message, payload.last_assistant_message)
         if payload.harness == events.CLAUDE:
-            from sot_tui.notify import transcript  # noqa: PLC0415  (only needed for a Stop)
-
             scanned = transcript.scan_transcript(home, payload.transcript_path)
             completion_id = scanned.completion_id
             goal_active = scanned.goal_active

@@ -11,23 +11,19 @@ or Markdown that a phone would show raw. Bodies and labels differ only in their 
 unchanged or rejected, never repaired.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import re
 import stat
 from threading import Lock
+from typing import NamedTuple
 
 from sot_tui.base import jsonline, paths
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.json_values import JsonDecodingError, decode_value
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.notify import event as events, text
-
-if TYPE_CHECKING:
-    from sot_tui.comm.home import CommHome
-    from sot_tui.notify.event import NotifyEvent
+from sot_tui.notify.event import NotifyEvent
+lazy from sot_tui.comm.home import CommHome
 
 FOLDER = "session-labels"
 """The name of the label folder inside the state folder."""

@@ -4,21 +4,16 @@ A lock file next to the socket admits one daemon at a time. A second daemon refu
 socket is in use, so a live socket is never replaced.
 """
 
-from __future__ import annotations
-
 import os
 import socket
 import stat
+from collections.abc import Mapping
 from contextlib import suppress
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 MAX_CONNECTIONS = 256
 """The maximum number of concurrent connections. As many again can wait in the listen backlog."""

@@ -5,12 +5,11 @@ named in the socket's lock file, if that process is alive. The last result comes
 status never includes the topic's address, the token or the text of a push.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Mapping
 from contextlib import suppress
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.notify import (
     decision_feed,
     decision_log,
@@ -21,12 +20,8 @@ from sot_tui.notify import (
     settings,
 )
 from sot_tui.notify.decision_feed import PushOutcome
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.base.config import Config
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.base.config import Config
+lazy from sot_tui.comm.home import CommHome
 
 LOG_BYTES = 1 << 16
 """How much of the end of the decision log is read: about 200 decisions."""

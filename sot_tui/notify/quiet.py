@@ -8,24 +8,21 @@ find that quiet hours are over sends the digest under a lock, and clears the que
 A push that cannot be queued is sent at once rather than lost.
 """
 
-from __future__ import annotations
-
 import os
 import time
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
+from typing import NamedTuple
 
 from sot_tui.base import config, jsonline, paths
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.base.config import Config
 from sot_tui.base.plurals import pluralize
 from sot_tui.notify import decision_log, text
 from sot_tui.notify.decide import BLOCKED, DONE, INFO, PushNotification
 from sot_tui.notify.decision_log import PushSendResult
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Mapping, Sequence
-
-    from sot_tui.base.config import Config
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.base.json_values import decode_stored
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.notify import engine_pushes
 
 DIGEST_LINES = 12
 """A digest lists this many of the newest pushes, and only counts the rest."""
@@ -174,8 +171,6 @@ class HeldPushQueue:
             # The queue is kept after a failed send, so that a later digest covers the same pushes.
             if sent.delivered:
                 self._home.disk.unlink(self.path)
-            from sot_tui.notify import engine_pushes  # noqa: PLC0415  (most hooks never send a digest)
-
             decision_log.log_engine_push_result(
                 self._home, self._state_dir, about or engine_pushes.DIGEST, digest, sent
             )
@@ -209,8 +204,6 @@ class HeldPushQueue:
 
     def _read_held_pushes(self) -> list[PushNotification]:
         """Read the queue, skipping invalid lines, such as one left unfinished by a crash."""
-        from sot_tui.base.json_values import decode_stored  # noqa: PLC0415  (most hooks never send a digest)
-
         notices = []
         for line in (self._home.disk.read_if_exists(self.path, FILE_BYTES) or b"").split(b"\n"):
             with suppress(jsonline.StrictJsonError, ValueError):

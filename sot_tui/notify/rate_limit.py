@@ -5,17 +5,15 @@ hook is a new process, so the pause is shared through a file. If that cannot be 
 process only.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
+from typing import NamedTuple
+lazy from email.utils import parsedate_to_datetime
+lazy from zlib import crc32
 
 from sot_tui.base.clock import format_age
 from sot_tui.base.json_file import JsonFile, stored_as
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from sot_tui.comm.home import CommHome
-    from sot_tui.notify.settings import PushTarget
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.notify.settings import PushTarget
 
 PAUSES = (5.0, 30.0, 120.0, 600.0, 1800.0, 3600.0)
 """Seconds after the first refusal, the second, and so on. The last also caps Retry-After."""
@@ -59,8 +57,6 @@ class RateLimitFile:
     """Stores the rate limit pause for one topic and token in the notifier's state folder."""
 
     def __init__(self, home: CommHome, state_dir: str, target: PushTarget) -> None:
-        from zlib import crc32  # noqa: PLC0415  (only needed once a topic is configured)
-
         # The topic and token are secrets, so the name holds only a short checksum of them.
         name = f"pause-{crc32(ascii(tuple(target)).encode()) & 0xFFFF:04x}.json"
         self._file = JsonFile(home.disk, f"{state_dir}/{name}", 256)
@@ -81,8 +77,6 @@ def _parse_retry_after(retry_after: str, now: float) -> float:
     """Convert a Retry-After header, which holds seconds or a date, to seconds from now."""
     if retry_after.isascii() and retry_after.isdigit():
         return float(retry_after[:9])
-    from email.utils import parsedate_to_datetime  # noqa: PLC0415  (only after a refusal)
-
     try:
         return parsedate_to_datetime(retry_after).timestamp() - now
     except ValueError, OverflowError:

@@ -5,21 +5,17 @@ with a fingerprint of its topic and the path of its settings file. The fingerpri
 are never stored.
 """
 
-from __future__ import annotations
-
+from collections.abc import Mapping
 from contextlib import suppress
 from enum import Enum
+from typing import NamedTuple
+lazy from hashlib import sha256
 
 from sot_tui.base import paths
 from sot_tui.base.json_file import JsonFile, stored_as
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.notify import settings
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.notify.settings import PushTarget
+from sot_tui.notify.settings import PushTarget
+lazy from sot_tui.comm.home import CommHome
 
 NOTIFYD = "notifyd"
 _ENGINE_FILE = "notifier.json"
@@ -135,6 +131,4 @@ def _hash_topic_and_token(target: PushTarget | None, pid: int, start: str) -> st
     """Hash the ntfy topic and token, salted with the process's id and start time. Return "" without a topic."""
     if target is None:
         return ""
-    from hashlib import sha256  # noqa: PLC0415  (only needed with a topic)
-
     return sha256("\0".join((str(pid), start, *target)).encode("utf-8", "surrogateescape")).hexdigest()

@@ -1,17 +1,11 @@
 """Sends the test push for `notify test` and the dashboard. It ignores quiet hours."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Mapping
 
 from sot_tui.notify import decision_log, engine_pushes, settings
 from sot_tui.notify.decide import INFO, PushNotification
 from sot_tui.notify.sender import PushSender
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 
 def send_test_push(

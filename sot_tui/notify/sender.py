@@ -8,31 +8,24 @@ Among the proxy variables, lower-case names win, as in curl. Localhost is never 
 is not bypassed. Its URL may contain a password, so it is never shown.
 """
 
-from __future__ import annotations
-
 import http.client
 import os
 import socket
 import ssl
 from base64 import b64encode
+from collections.abc import Mapping
 from contextlib import suppress
 from ipaddress import ip_address, ip_network
 from threading import Lock, Thread
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 from urllib.parse import SplitResult, unquote, urlsplit
 
-from sot_tui.base.clock import SystemClock
-from sot_tui.notify.decide import BLOCKED, DONE, WARNING
+from sot_tui.base.clock import Clock, SystemClock
+from sot_tui.notify.decide import BLOCKED, DONE, WARNING, PushNotification
 from sot_tui.notify.decision_log import NOT_AUTHORISED, PushSendResult
 from sot_tui.notify.rate_limit import RateLimitFile, RateLimitPause
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.base.clock import Clock
-    from sot_tui.comm.home import CommHome
-    from sot_tui.notify.decide import PushNotification
-    from sot_tui.notify.settings import PushTarget
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.notify.settings import PushTarget
 
 ATTEMPT_SECS = 5.0
 """The timeout for one attempt, from DNS lookup to status line."""

@@ -6,28 +6,23 @@ Each request is validated first. A finished turn is then recorded atomically, so
 Read time, connection count and shutdown time are all limited. `listening_socket` opens and closes the socket.
 """
 
-from __future__ import annotations
-
 import json
 import select
 import signal
 import socket
 from collections import deque
+from collections.abc import Callable
 from contextlib import suppress
 from itertools import takewhile
 from threading import Lock, Thread, current_thread
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from sot_tui.base import peers
 from sot_tui.notify import claims as all_claims, decide, delivery, event as events, socket_lines as frames
+from sot_tui.notify.claims import FinishedTurnKey
+from sot_tui.notify.delivery import PushDeliveryContext
 from sot_tui.notify.listening_socket import MAX_CONNECTIONS
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.notify.claims import FinishedTurnKey
-    from sot_tui.notify.delivery import PushDeliveryContext
-    from sot_tui.notify.socket_lines import NotifyRequestFrame
+from sot_tui.notify.socket_lines import NotifyRequestFrame
 
 READ_SECS = 5.0
 """The time allowed for a whole request line, from when the connection is accepted (NFR-04)."""

@@ -5,17 +5,12 @@ URL and token come from a file or the environment, never the command line, and a
 an unreadable file counts as unset.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Mapping
+from typing import NamedTuple
 
 from sot_tui.base import paths, runner, text_encoding, user_input
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 SECRET_BYTES = 64 * 1024
 """The maximum size of a file that holds a URL or token."""

@@ -9,20 +9,14 @@ Connecting, sending and reading the reply must fit in 250 ms together, or less i
 the event itself, exactly once (NAK-09). There are no retries.
 """
 
-from __future__ import annotations
-
 import socket
+from typing import Any, NamedTuple
 
 from sot_tui.base import jsonline, peers
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.notify import event as events
 from sot_tui.notify.event import NotifyEvent
-
-if TYPE_CHECKING:
-    from typing import Any
-
-    from sot_tui.base.clock import Clock
+lazy from sot_tui.base.clock import Clock
 
 LINE_BYTES = 65536
 """The maximum size of a request, including its newline (NFR-02)."""

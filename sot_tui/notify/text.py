@@ -7,16 +7,11 @@ that is too long loses its start (NFR-17). An agent's request for input is reduc
 Every function terminates on any input, and `strip_markdown` is idempotent.
 """
 
-from __future__ import annotations
-
 import re
 import unicodedata
+from collections.abc import Iterator
 
 from sot_tui.base import jsonline
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 BUDGET_BYTES = 8192
 """The limit for user and assistant text together (NFR-17)."""

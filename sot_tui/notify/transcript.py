@@ -5,21 +5,15 @@ that the agent will continue by itself. The file is untrusted, so it is streamed
 time. Anything unexpected marks the id as unreliable; it is never guessed.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re
+from collections.abc import Iterator
+from typing import Any, NamedTuple
 
 from sot_tui.agents.transcripts import senders
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.notify import event as events, text
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from typing import Any
-
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 LINE_BYTES = 10 * 1024 * 1024
 """A line this long aborts the scan. Real records are far smaller."""

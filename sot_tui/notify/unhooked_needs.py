@@ -6,31 +6,25 @@ The engine sends each such push once. They cover:
 - finished turns whose push was held back for a background command that never ends.
 """
 
-from __future__ import annotations
+from collections.abc import Callable, Iterator
 
 from sot_tui.agents import catalog
 from sot_tui.agents.report import REPORT, SCREEN, TITLE
 from sot_tui.agents.transcripts.summaries import endings
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet import labels
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.checks.current import has_ended_with_question, is_pushed_with_check
 from sot_tui.fleet.evidence import COMMAND_SECS
 from sot_tui.fleet.roster import get_roster
-from sot_tui.fleet.status.attention import AttentionReason
+from sot_tui.fleet.status.attention import AttentionItem, AttentionReason
 from sot_tui.fleet.status.display import build_display_status
 from sot_tui.fleet.status.stopped_agents import find_usage_plan
 from sot_tui.fleet.turns.events import list_settled_needs
 from sot_tui.fleet.user_marks import UserMarks
 from sot_tui.fleet.values.requests import PROMPT, SERVER
 from sot_tui.notify import engine_pushes, event, text
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.status.attention import AttentionItem
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 DIALOG_DELAY_SECS = 6.0
 """How long a dialog stays open before it is pushed, as in Claude Code. A user at the desk answers sooner."""

@@ -1,7 +1,5 @@
 """Builds Textual bindings from the action table, and formats the user's current keys for hints and messages."""
 
-from __future__ import annotations
-
 import sys
 
 from textual.binding import Binding

@@ -7,9 +7,7 @@ A push is identified by its time and text, so it is not shown again when the das
 Notification text is untrusted: it is cut to one short line without control characters.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Iterable, Mapping
 
 from textual.notifications import Notification
 
@@ -22,12 +20,8 @@ from sot_tui.fleet.turns.events import Turn, TurnTracker
 from sot_tui.fleet.values.requests import MAIL
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.event_reader import EventLogReader
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
-
-    from sot_tui.fleet.values.fleet import Fleet
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.screens.window_state import MachineState
 
 MAX_TOASTS = 3
 """More pushes than this at once are merged into one toast, so that they do not cover the list."""

@@ -1,17 +1,18 @@
 """The Textual app: it holds the window's state, routes input, and tells the screens when the agents change."""
 
-from __future__ import annotations
-
 import asyncio
 import os
+from collections.abc import Callable
 from functools import partial
 from time import monotonic
-from typing import TYPE_CHECKING, Any, ClassVar
+from typing import Any, ClassVar
 
 from textual.events import AppBlur, Event, InputEvent, Key, MouseDown, MouseEvent, Paste
 from textual.message import Message
-from textual.notifications import Notify
+from textual.notifications import Notify, SeverityLevel
 from textual.worker import Worker, WorkerState
+lazy from textual.binding import BindingType
+lazy from textual.screen import Screen
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.keys.keymap import Keymap
@@ -28,22 +29,17 @@ from sot_tui.screens.redraw_schedule import ACTIVE_SECS, RedrawSchedule
 from sot_tui.screens.terminals import key_values
 from sot_tui.screens.terminals.cells import UnderlineStyleFilter
 from sot_tui.screens.window_state import DashboardState
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from textual.binding import BindingType
-    from textual.notifications import SeverityLevel
-    from textual.screen import Screen
-
-    from sot_tui.base.config import Config
-    from sot_tui.engine.client import EngineClient, KeyPress
-    from sot_tui.fleet.overview import AgentListSnapshot
-    from sot_tui.fleet.values.engine import EngineRole
-    from sot_tui.screens.glyphs import AsciiFilter
-    from sot_tui.screens.live_settings import LiveSettings
-    from sot_tui.screens.machines.connections import MachineConnections
-    from sot_tui.screens.terminals.live import AutoConnectingTerminalView
+lazy from sot_tui.base.config import Config
+lazy from sot_tui.engine.client import EngineClient, KeyPress
+lazy from sot_tui.fleet.overview import AgentListSnapshot
+lazy from sot_tui.fleet.values.engine import EngineRole
+lazy from sot_tui.screens.dialogs.help import HelpScreen
+lazy from sot_tui.screens.dialogs.palette import DashboardPalette
+lazy from sot_tui.screens.dialogs.theme import ThemePicker
+lazy from sot_tui.screens.glyphs import AsciiFilter
+lazy from sot_tui.screens.live_settings import LiveSettings
+lazy from sot_tui.screens.machines.connections import MachineConnections
+lazy from sot_tui.screens.terminals.live import AutoConnectingTerminalView
 
 _MARKS_SYNC_SECS = 5
 """How often the names, notes and pins that other windows have saved are reloaded."""
@@ -554,16 +550,12 @@ class SotApp(PatchedApp):
         self.nav.open_view_for_clicked_counter(what)
 
     def action_change_theme(self) -> None:
-        from sot_tui.screens.dialogs.theme import ThemePicker
-
         if self.no_color:
             self.machine_state.show_error("NO_COLOR is set, so there are no themes to choose from")
         else:
             self.push_screen(ThemePicker(self.machine_state))
 
     def action_command_palette(self) -> None:
-        from sot_tui.screens.dialogs.palette import DashboardPalette
-
         if not self.screen.has_class("--textual-command-palette"):
             self.push_screen(DashboardPalette(self.machine_state))
 
@@ -580,8 +572,6 @@ class SotApp(PatchedApp):
             self.run_worker(self.settings.open_settings_file_in_editor(self), group=OPENING, exit_on_error=False)
 
     def action_help(self) -> None:
-        from sot_tui.screens.dialogs.help import HelpScreen
-
         screen = self.screen
         if isinstance(screen, BaseScreen) and screen.KEY_CONTEXT is not KeyContext.HELP:
             self.push_screen(HelpScreen(screen))

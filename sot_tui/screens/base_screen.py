@@ -5,11 +5,10 @@
 that changed.
 """
 
-from __future__ import annotations
-
+from collections.abc import Awaitable, Callable, Coroutine, Sequence
 from functools import wraps
 from inspect import isawaitable
-from typing import TYPE_CHECKING, Any, ClassVar, Concatenate
+from typing import Any, ClassVar, Concatenate
 
 from textual import on, work
 from textual.containers import VerticalScroll
@@ -17,6 +16,7 @@ from textual.events import Key, MouseDown, ScreenResume
 from textual.screen import ModalScreen, Screen
 from textual.widget import AwaitMount, Widget
 from textual.worker import Worker, WorkerState, get_current_worker
+lazy from textual.content import Content
 
 from sot_tui.fleet.values.registry_lock import RegistryLockPhase
 from sot_tui.screens import actions, show
@@ -31,14 +31,7 @@ from sot_tui.screens.widgets.status_lines import (
     list_actions_for_key_hints,
 )
 from sot_tui.screens.widgets.top_bar import TopBar
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Coroutine, Sequence
-
-    from textual.content import Content
-
-    from sot_tui.screens.window_state import MachineState
-
+lazy from sot_tui.screens.window_state import MachineState
 
 OPENING = "opening"
 """The worker group for jobs that open another screen. Key presses are queued until they finish."""

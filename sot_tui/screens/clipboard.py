@@ -1,19 +1,15 @@
 """Reads and writes the system's clipboard through its programs, if the user sits at this machine."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import sys
+from collections.abc import Mapping
 from contextlib import suppress
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from sot_tui.agents.prompts.attachments import detect_image_suffix
 from sot_tui.base import runner
 from sot_tui.base.errors import RefusedError
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
 
 READ_SECS = 5.0
 WRITE_SECS = 5.0

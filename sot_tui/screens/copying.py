@@ -4,12 +4,11 @@ The text always goes to the terminal as OSC 52, which no terminal confirms and m
 buffer and to the system's clipboard program, where there are any. Only that program can confirm a copy.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shutil
-from typing import TYPE_CHECKING, NamedTuple
+from collections.abc import Callable, Mapping
+from typing import NamedTuple
 
 from textual.app import App
 
@@ -18,11 +17,7 @@ from sot_tui.base.plurals import pluralize
 from sot_tui.engine.client import CommandOutcome
 from sot_tui.screens import clipboard
 from sot_tui.setup import tmux_clipboard
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-
-    from sot_tui.setup.tmux_clipboard import EnclosingTmux
+from sot_tui.setup.tmux_clipboard import EnclosingTmux
 
 _CLIENT_VARIABLES = ("SSH_CONNECTION", "DISPLAY", "WAYLAND_DISPLAY", "XAUTHORITY")
 """These say where the user sits. Inside tmux, ours date from when the pane was opened."""

@@ -4,15 +4,10 @@ When its engine exits, a dashboard connects to a new one, which has its own log.
 its length proves nothing. Instead, the last event read is requested again, to see if it is still the same.
 """
 
-from __future__ import annotations
+from collections.abc import Sequence
+from typing import NamedTuple
 
-from typing import TYPE_CHECKING
-
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.engine.client import EngineClient, EventLogEntry, ReadEventLog
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
 
 
 class NewLogEvents(NamedTuple):

@@ -4,13 +4,11 @@ Only new events are fetched from the engine. While the newest event is selected 
 stays where the user is reading.
 """
 
-from __future__ import annotations
-
 import time
-from typing import TYPE_CHECKING
 
 from textual import on, work
 from textual.content import Content
+lazy from textual.app import ComposeResult
 
 from sot_tui.base.plurals import pluralize
 from sot_tui.base.text import compose
@@ -23,11 +21,7 @@ from sot_tui.screens.event_reader import EventLogReader
 from sot_tui.screens.widgets.filter import FilterLine
 from sot_tui.screens.widgets.lines import LineList, StyledTextSpan, fit_span
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine, StuckLockBanner
-
-if TYPE_CHECKING:
-    from textual.app import ComposeResult
-
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.screens.window_state import MachineState
 
 _TIME_CELLS = 8
 _KIND_CELLS = 9

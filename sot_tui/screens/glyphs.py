@@ -5,17 +5,12 @@ before output, so no screen has to know. If the locale is not UTF-8, all other n
 including those in untrusted text.
 """
 
-from __future__ import annotations
-
 from functools import lru_cache
-from typing import TYPE_CHECKING
 
 from rich.cells import cell_len
 from rich.segment import Segment
 from textual.filter import LineFilter
-
-if TYPE_CHECKING:
-    from textual.color import Color
+lazy from textual.color import Color
 
 _REPLACEMENTS = {
     "◆": "!", "✓": "+", "✗": "x", "●": "*", "◌": "~", "○": "o", "◇": "@", "╌": "=", "◐": "%", "■": "#",

@@ -5,20 +5,15 @@ typed right after `Enter` would therefore go to the agent list, not to the termi
 each key until the previous one has been fully handled.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
+from collections.abc import Awaitable, Callable, Collection
 from time import monotonic
-from typing import TYPE_CHECKING
+
+lazy from textual.app import App
+lazy from textual.events import Event
 
 from sot_tui.screens.internals.widgets import has_unprocessed_messages
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Collection
-
-    from textual.app import App
-    from textual.events import Event
 
 WAIT_SECS = 10.0
 """The longest that queued keys wait, in total, for one blocker. A hung task must not freeze the keyboard."""

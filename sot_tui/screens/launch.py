@@ -5,8 +5,6 @@ the first frame. SIGTERM, SIGHUP and SIGINT restore the terminal and end the app
 After an upgrade, the process becomes the new build instead of exiting (`screens/upgrade/`).
 """
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import logging
@@ -16,7 +14,6 @@ import sys
 import threading
 import warnings
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from sot_tui.base import config as settings, crash_log
 from sot_tui.base.errors import RefusedError, describe_error
@@ -34,9 +31,9 @@ from sot_tui.screens.terminals.window_colours import ColourReporter
 from sot_tui.screens.upgrade import restart
 from sot_tui.setup import raw_terminal
 from sot_tui.setup.terminal_locale import is_utf8_locale
-
-if TYPE_CHECKING:
-    from sot_tui.screens.upgrade.place import UserPlace
+lazy from sot_tui.fleet.moved_projects import describe_move
+lazy from sot_tui.screens.dialogs import set_up
+lazy from sot_tui.screens.upgrade.place import UserPlace
 
 _SIGNALS = (signal.SIGTERM, signal.SIGHUP, signal.SIGINT)
 """Signals that close the dashboard. While it runs, Ctrl+C is an ordinary key."""
@@ -218,8 +215,6 @@ async def _load_engine_and_screens(app: SotApp, connection: EngineConnection, ho
             app.machine_state.show_success(connection.upgrade_news)
         await asyncio.sleep(_PRELOAD_DELAY_SECS)
         await opener.import_screens_and_engine()
-        from sot_tui.screens.dialogs import set_up  # noqa: PLC0415  (not in the first frame)
-
         if not app.dashboard.only_machine:
             await set_up.offer_missing_setup(app.machine_state, home)
             await _report_moved_project(app)
@@ -235,8 +230,6 @@ async def _load_engine_and_screens(app: SotApp, connection: EngineConnection, ho
 
 async def _report_moved_project(app: SotApp) -> None:
     """Only the window knows in which project the user has opened it. The engine may have been running before."""
-    from sot_tui.fleet.moved_projects import describe_move  # noqa: PLC0415  (not in the first frame)
-
     with suppress(OSError):  # the current folder is gone
         if move := await asyncio.to_thread(describe_move, os.environ, "."):
             app.machine_state.show_error(f"{move.sentence}. {move.advice}")

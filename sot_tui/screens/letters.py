@@ -6,8 +6,6 @@ kept as it was written. Marks that only pile up are dropped, since they would co
 A spacing mark, such as the vowel sign in `कि`, has a column of its own and is not limited.
 """
 
-from __future__ import annotations
-
 import unicodedata
 
 from sot_tui.base.text import JOINERS, ZERO_WIDTH_JOINER, is_spelling_joiner

@@ -1,23 +1,18 @@
 """Applies the user's settings to the running dashboard, and opens them in the editor."""
 
-from __future__ import annotations
-
 import asyncio
 import os
+from collections.abc import Callable
 from contextlib import suppress
-from typing import TYPE_CHECKING
+
+lazy from textual.app import App
 
 from sot_tui.keys.settings import load_keymap
 from sot_tui.screens import actions
 from sot_tui.screens.terminals import reserved_keys
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from textual.app import App
-
-    from sot_tui.base.config import Config, SettingsFile
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.base.config import Config, SettingsFile
+lazy from sot_tui.screens.mail.editor import edit_file
+lazy from sot_tui.screens.window_state import MachineState
 
 POLL_SECS = 2.0
 _NEED_RESTART = ("operator", "agent_folders", "ascii", "mouse")
@@ -83,8 +78,6 @@ class LiveSettings:
 
     async def open_settings_file_in_editor(self, app: App[None]) -> None:
         """Open the settings file in the editor. If it is missing, first create it with commented examples."""
-        from sot_tui.screens.mail.editor import edit_file  # noqa: PLC0415  (not in the first frame)
-
         path = self._file.config.path
         if self._readonly:
             self._machine_state.show_error(f"This window is read-only. The settings are in {path}")

@@ -5,13 +5,12 @@ inspected, never acquired, so this screen blocks nobody. Only the registry lock 
 be cleared here. The kernel releases an inbox lock when its holder exits.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from textual import on, work
 from textual.containers import VerticalScroll
 from textual.content import Content
+lazy from textual.app import ComposeResult
 
 from sot_tui.base.clock import format_age
 from sot_tui.engine.client import InspectAllLocks, RegistryAndInboxLockStates
@@ -22,12 +21,8 @@ from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import MEDIUM_FROM, WIDE_FROM, BaseScreen
 from sot_tui.screens.widgets.lines import LineList, StyledTextSpan, fit_span
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine
-
-if TYPE_CHECKING:
-    from textual.app import ComposeResult
-
-    from sot_tui.comm.lock_inspection import ReclaimMarker
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.comm.lock_inspection import ReclaimMarker
+lazy from sot_tui.screens.window_state import MachineState
 
 _REGISTRY = "registry"
 _MARKER = "marker"

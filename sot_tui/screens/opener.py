@@ -4,19 +4,17 @@ A screen normally opens another by importing it and calling `push_screen` or `pu
 class cannot import its own subclasses, so it names one to `machine_state.open`, and the app creates it here.
 """
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
-from typing import TYPE_CHECKING
+
+lazy from textual.app import App
+lazy from textual.widget import AwaitMount
 
 from sot_tui.base import preload
-
-if TYPE_CHECKING:
-    from textual.app import App
-    from textual.widget import AwaitMount
-
-    from sot_tui.screens.window_state import MachineState, SharedScreen
+lazy from sot_tui.screens.dialogs.recover import LockRecoveryDialog
+lazy from sot_tui.screens.mail.compose import compose_broadcast, compose_new_message
+lazy from sot_tui.screens.mail.unsent import DraftsScreen
+lazy from sot_tui.screens.window_state import MachineState, SharedScreen
 
 _FOLDER = Path(__file__).parent
 FIRST_STYLESHEETS = (_FOLDER / "app.tcss", _FOLDER / "list/nav.tcss")
@@ -44,14 +42,8 @@ async def import_screens_and_engine() -> None:
 def open_shared_screen(app: App[None], machine: MachineState, name: SharedScreen) -> AwaitMount:
     """Open a screen that a base class has named."""
     if name == "lock_recovery":
-        from sot_tui.screens.dialogs.recover import LockRecoveryDialog
-
         return app.push_screen(LockRecoveryDialog(machine, machine.fleet.lock))
     if name == "drafts":
-        from sot_tui.screens.mail.unsent import DraftsScreen
-
         return app.push_screen(DraftsScreen(machine))
-    from sot_tui.screens.mail.compose import compose_broadcast, compose_new_message
-
     compose = compose_broadcast if name == "broadcast" else compose_new_message
     return app.push_screen(compose(machine))

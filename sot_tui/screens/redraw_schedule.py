@@ -1,7 +1,5 @@
 """Decides how often to redraw times such as an agent's age while the user is idle."""
 
-from __future__ import annotations
-
 ACTIVE_SECS = 11
 """After input or a message, the screen is redrawn every second for this long. Messages expire by then."""
 IDLE_SECS = 5

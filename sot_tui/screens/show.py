@@ -5,29 +5,23 @@ characters are removed, markup is never parsed, and characters of ambiguous widt
 aligned. Other modules in this package never pass a string to a widget, only a `Content` made here.
 """
 
-from __future__ import annotations
-
 import unicodedata
+from collections.abc import Callable, Iterator, Sequence
 from functools import lru_cache
 from itertools import accumulate, islice
-from typing import TYPE_CHECKING
 
 from rich.cells import cell_len, get_character_cell_size, set_cell_size
 from textual.containers import Vertical
 from textual.content import Content
 from textual.widgets import Static
+lazy from textual.events import Click
+lazy from textual.visual import VisualType
 
 from sot_tui.base import clock
 from sot_tui.base.text import sanitize_line, sanitize_lines
 from sot_tui.fleet.values.states import State
 from sot_tui.screens import letters
 from sot_tui.screens.internals.widgets import clear_cached_size
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Sequence
-
-    from textual.events import Click
-    from textual.visual import VisualType
 
 STATE_SYMBOLS = {
     State.BLOCKED: "◆",

@@ -4,24 +4,18 @@ The tab's title carries the counts of agents and messages. A program status repo
 Terminals that do not support the report ignore it, so it is sent without checking for support.
 """
 
-from __future__ import annotations
-
 import base64
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Mapping
+from typing import NamedTuple
 
 from sot_tui.agents import report
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.base.text import sanitize_line
 from sot_tui.fleet import overview
 from sot_tui.fleet.status.attention import AttentionReason
 from sot_tui.fleet.values.registry import RegistryReadStatus
 from sot_tui.screens.alerts import MAX_NOTIFICATION_CHARS, wrap_escape_for_tmux_passthrough
 from sot_tui.screens.machines.outage import describe_machines_with_stale_data
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.screens.window_state import MachineState
 
 _PUSH_TITLES = "\x1b[22;0t"
 _POP_TITLES = "\x1b[23;0t"

@@ -5,8 +5,6 @@ never the only cue: symbols and text carry the same information. The 16-colour t
 whatever its background. The monochrome theme uses only bold, dim and reverse, and is used for `NO_COLOR`.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from textual.color import Color

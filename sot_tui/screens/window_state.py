@@ -5,14 +5,14 @@ closed. A screen about one agent is given the state of that agent's machine, and
 a remote one.
 """
 
-from __future__ import annotations
-
 import asyncio
 import operator
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import InitVar, dataclass, field
-from typing import TYPE_CHECKING, Literal
+from typing import Literal, NamedTuple
 
-from sot_tui.base.light_typing import NamedTuple
+lazy from textual.widget import AwaitMount
+
 from sot_tui.engine.client import Command, CommandOutcome, EngineClient, MarkTurnSeen, SnoozeWaitingAgent
 from sot_tui.fleet import labels, overview
 from sot_tui.fleet.machine_keys import prefix_key_with_machine, split_machine_and_key
@@ -29,17 +29,11 @@ from sot_tui.screens.copying import TextCopier
 from sot_tui.screens.list.overview_cache import OverviewCache
 from sot_tui.screens.mail.drafts import Draft, DraftStore
 from sot_tui.screens.terminals.reserved_keys import KeysReservedForDashboard
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Sequence
-
-    from textual.widget import AwaitMount
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values.fleet import Fleet
-    from sot_tui.screens.machines.status import MachineOutage
-    from sot_tui.screens.start_form.form import StartAgentForm
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.screens.machines.status import MachineOutage
+lazy from sot_tui.screens.start_form.form import StartAgentForm
 
 SharedScreen = Literal["lock_recovery", "drafts", "new_message", "broadcast"]
 """The screens that are opened by name, through `MachineState.open`. Their own base classes open them, and could not

@@ -1,8 +1,7 @@
 """At home: describes the work that has arrived from a server, from the fetched commits alone."""
 
-from __future__ import annotations
+from collections.abc import Iterable, Sequence
 
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.plurals import pluralize
 from sot_tui.base.text import sanitize_line
 from sot_tui.git import git
@@ -11,13 +10,9 @@ from sot_tui.git.merges.wording import describe_updated_folder
 from sot_tui.git.untrusted import patches, runnable_changes
 from sot_tui.git.worktrees import join_names_with_limit
 from sot_tui.servers.arrival_values import Arrival
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
-
-    from sot_tui.git.merges import target as targets
-    from sot_tui.git.merges.pending.offers import Offer
-    from sot_tui.git.reviews.values import FileDiff
+lazy from sot_tui.git.merges import target as targets
+lazy from sot_tui.git.merges.pending.offers import Offer
+lazy from sot_tui.git.reviews.values import FileDiff
 
 _LISTED_COMMITS = 50
 _LISTED_FILES = 12

@@ -1,9 +1,8 @@
 """What the user is shown of a server's work before it lands."""
 
-from __future__ import annotations
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import NamedTuple
-from sot_tui.git.reviews.values import FileDiff  # noqa: TC001  (decoding uses it)
+from sot_tui.git.reviews.values import FileDiff
 from sot_tui.git.untrusted.values import Remedy
 
 

@@ -3,15 +3,14 @@
 Home starts every transfer. Git runs no hook, gives the server no ref of ours, and checks the objects that it fetches.
 """
 
-from __future__ import annotations
-
 import os
 import re
+from collections.abc import Callable, Mapping
+from typing import Self
 
 from sot_tui.agents.sessions.session import get_nested_value
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.json_values import JsonDecodingError, decode_value, encode_value
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.client.machines import git_access, stored
 from sot_tui.client.machines.daemon_connection import RemoteDaemonConnection
@@ -21,12 +20,7 @@ from sot_tui.git.merges import hooks
 from sot_tui.git.merges.pending.offers import OFFERED_REFS
 from sot_tui.servers import partial_clones, shallow_clones
 from sot_tui.servers.values import INCOMING_REFS, Survey, SurveyQuestion
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-    from typing import Self
-
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 _COMMIT = re.compile(r"[0-9a-f]{40}|[0-9a-f]{64}")
 _GARBLED_TRANSFER = re.compile("protocol error|bad line length|bad band")

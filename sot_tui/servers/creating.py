@@ -1,26 +1,20 @@
 """On a server: creates a project's copy, and stores the secrets that the user sends. Raises SotError or OSError."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import re
 import shutil
 import tempfile
+from collections.abc import Mapping
 
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.git import copies, git
+from sot_tui.git.copies import ProjectCopy
 from sot_tui.git.merges.pending import offers
 from sot_tui.notify import settings as push_settings
 from sot_tui.servers.surveying import digest_file, is_free, read_object_format
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.git.copies import ProjectCopy
+lazy from sot_tui.comm.home import CommHome
 
 _PLAIN_REFS = {"GIT_DEFAULT_REF_FORMAT": "files"}
 """The git that ssh runs may be older than ours, and unable to read a reftable."""

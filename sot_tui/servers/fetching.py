@@ -4,29 +4,23 @@ The branch is only fast-forwarded, once the user's commit hooks agree. The serve
 If it cannot be told, it learns with the next branch that is sent. Raises SotError or OSError.
 """
 
-from __future__ import annotations
-
 import os
 from functools import cached_property
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.errors import RefusedError, SotError, describe_error
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.plurals import pluralize
 from sot_tui.git import git
 from sot_tui.git.merges import fast_forward, locking, plan as plans, records, target as targets
 from sot_tui.git.untrusted.values import Remedy
 from sot_tui.servers import arrival, gone_branches, moving, outcomes, plan_warnings, sending
 from sot_tui.servers.arrival_values import Arrival
-from sot_tui.servers.values import INCOMING_REFS, SurveyQuestion
+from sot_tui.servers.values import INCOMING_REFS, Survey, SurveyQuestion
 from sot_tui.servers.vetting import ArrivedWork
-
-if TYPE_CHECKING:
-    from sot_tui.git.merges.context import MergeContext
-    from sot_tui.git.merges.pending.offers import Offer
-    from sot_tui.servers.connection import Server
-    from sot_tui.servers.links import Link
-    from sot_tui.servers.values import Survey
+lazy from sot_tui.git.merges.context import MergeContext
+lazy from sot_tui.git.merges.pending.offers import Offer
+lazy from sot_tui.servers.connection import Server
+lazy from sot_tui.servers.links import Link
 
 _LAND_AGAIN = "To land on an existing branch, withdraw this landing, and merge again with that branch as the target"
 _FIX_THERE = (

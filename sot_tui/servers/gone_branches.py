@@ -9,19 +9,16 @@ The user may have renamed it, or deleted it, merged or not. For example, `featur
 On a new branch, T lands on top of F. On `main` it must land without F.
 """
 
-from __future__ import annotations
+from typing import NamedTuple
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.plurals import pluralize
 from sot_tui.base.text import sanitize_line
 from sot_tui.git import git, worktrees
 from sot_tui.git.branches import refs
 from sot_tui.git.merges import plan as plans
 from sot_tui.git.timed_process import GitReader
-
-if TYPE_CHECKING:
-    from sot_tui.servers.links import Link
+lazy from sot_tui.servers.links import Link
 
 _MAX_TARGETS = 200
 

@@ -3,16 +3,11 @@
 Its functions raise SotError or OSError.
 """
 
-from __future__ import annotations
-
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.planned.guards import ProjectGuards
 from sot_tui.git import git, project as projects
 from sot_tui.git.working_copy import approval, question
 from sot_tui.servers import settings
-
-if TYPE_CHECKING:
-    from sot_tui.git.copies import ProjectCopy
+lazy from sot_tui.git.copies import ProjectCopy
 
 
 def read_own_guards(project: str) -> ProjectGuards:

@@ -1,7 +1,5 @@
 """Git LFS in a project's copy, which is sent the pointers and not the files. Raises SotError or OSError."""
 
-from __future__ import annotations
-
 import shutil
 
 from sot_tui.git import git

@@ -4,25 +4,19 @@ Only this file says where a server's work may land. Nothing that a server sends 
 A link outlasts `machine remove`, so that its work can be fetched if the machine is added again, under any name.
 """
 
-from __future__ import annotations
-
 import os
-from collections.abc import Mapping  # noqa: TC003  (decoding uses it)
+from collections.abc import Callable, Mapping
 from types import MappingProxyType
+from typing import NamedTuple
 
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
 from sot_tui.base.json_file import JsonFile, stored_as
 from sot_tui.base.json_values import encode_value
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.client.machines import stored
+from sot_tui.client.machines.stored import RemoteMachine
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.servers.values import Secrets  # noqa: TC001  (decoding uses it)
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.client.machines.stored import RemoteMachine
+from sot_tui.servers.values import Secrets
 
 
 class Link(NamedTuple):

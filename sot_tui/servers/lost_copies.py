@@ -4,22 +4,17 @@ Only the server's own answer shows that a copy is lost. One that cannot be reach
 The functions raise SotError or OSError.
 """
 
-from __future__ import annotations
-
 import os
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.program import shell_quote
 from sot_tui.base.text import short_hash
 from sot_tui.git import git
 from sot_tui.servers import links, outcomes
+from sot_tui.servers.links import Link
 from sot_tui.spawn import start_defaults
-
-if TYPE_CHECKING:
-    from sot_tui.servers.connection import Server
-    from sot_tui.servers.links import Link
-    from sot_tui.servers.values import Survey
+lazy from sot_tui.servers.connection import Server
+lazy from sot_tui.servers.values import Survey
 
 
 class ProjectMovedError(RefusedError):

@@ -1,18 +1,13 @@
 """At home: moves a branch to the work that has arrived from a server. Raises SotError or OSError."""
 
-from __future__ import annotations
-
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.git import git
 from sot_tui.git.merges import fast_forward, hooks, inspection, plan as plans, records, target as targets
 from sot_tui.git.untrusted import lfs
 from sot_tui.git.untrusted.values import Remedy
 from sot_tui.git.worktrees import join_names_with_limit
 from sot_tui.servers.values import INCOMING_REFS
-
-if TYPE_CHECKING:
-    from sot_tui.git.merges.context import MergeContext
-    from sot_tui.git.merges.pending.offers import Offer
+lazy from sot_tui.git.merges.context import MergeContext
+lazy from sot_tui.git.merges.pending.offers import Offer
 
 _LISTED_FILES = 3
 

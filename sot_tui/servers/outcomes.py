@@ -4,24 +4,18 @@ A task counts as landed only if a branch here has its result. An open one holds 
 one of the user's. Raises SotError or OSError.
 """
 
-from __future__ import annotations
-
 import os
 import time
+from collections.abc import Iterable
 
 from sot_tui.base.errors import SotError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line, short_hash
 from sot_tui.fleet.planned.values import TITLE_CHARS
 from sot_tui.git import git
 from sot_tui.git.outcomes.task_records import Outcome, TaskRecord, edit_task_records, read_task_records
 from sot_tui.servers import links
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from sot_tui.servers.links import Link
-    from sot_tui.servers.values import ServerTask
+from sot_tui.servers.links import Link
+lazy from sot_tui.servers.values import ServerTask
 
 
 def _build_record(link: Link, task: ServerTask) -> TaskRecord:

@@ -3,18 +3,13 @@
 A copy has no remote from which it could fetch a missing object later, so it needs them all.
 """
 
-from __future__ import annotations
+from collections.abc import Sequence
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.git import git, project as projects
 from sot_tui.servers import shallow_clones
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.servers.values import Survey
+lazy from sot_tui.servers.values import Survey
 
 _FETCH_OBJECTS = (
     "-c", "fetch.negotiationAlgorithm=noop", "fetch", "--quiet", "--no-tags", "--no-write-fetch-head",

@@ -1,12 +1,10 @@
 """At home: says what a plan's server lacks of the project, in a copy or in a clone that the user has made there."""
 
-from __future__ import annotations
-
 import os
+from collections.abc import Iterator
 from contextlib import suppress
 
 from sot_tui.base.errors import SotError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.planned.guards import compare_projects
 from sot_tui.fleet.planned.warnings import guards as guard_warnings, servers as warnings
 from sot_tui.git import git
@@ -15,18 +13,13 @@ from sot_tui.git.working_copy import question
 from sot_tui.git.worktrees import join_names_with_limit
 from sot_tui.notify import settings as push_settings
 from sot_tui.servers import guards, lfs, proposing, secrets, sending
+from sot_tui.servers.secrets import CopiedFiles
+from sot_tui.servers.sending import ProjectBranch
 from sot_tui.servers.surveying import fingerprint_list
-from sot_tui.servers.values import SurveyQuestion
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from sot_tui.fleet.planned.warnings.values import PlanWarning
-    from sot_tui.servers.connection import Server
-    from sot_tui.servers.links import Link
-    from sot_tui.servers.secrets import CopiedFiles
-    from sot_tui.servers.sending import ProjectBranch
-    from sot_tui.servers.values import Secrets, Survey
+from sot_tui.servers.values import Secrets, Survey, SurveyQuestion
+lazy from sot_tui.fleet.planned.warnings.values import PlanWarning
+lazy from sot_tui.servers.connection import Server
+lazy from sot_tui.servers.links import Link
 
 
 def warn_of_copy(server: Server, branch: ProjectBranch, files: CopiedFiles, survey: Survey) -> Iterator[PlanWarning]:

@@ -1,25 +1,19 @@
 """At home: says what sending a project would create and transfer, and creates its copy. Raises SotError or OSError."""
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import names
 from sot_tui.git import git
 from sot_tui.servers import links, lost_copies, partial_clones, secrets, sending, shallow_clones
 from sot_tui.servers.links import Link
+from sot_tui.servers.sending import ProjectBranch
 from sot_tui.servers.surveying import read_object_format
-from sot_tui.servers.values import CopyProposal, SurveyQuestion
-
-if TYPE_CHECKING:
-    from sot_tui.comm.home import CommHome
-    from sot_tui.servers.connection import Server
-    from sot_tui.servers.sending import ProjectBranch
-    from sot_tui.servers.values import Survey
+from sot_tui.servers.values import CopyProposal, Survey, SurveyQuestion
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.servers.connection import Server
 
 _MAX_PROPOSALS = 20
 

@@ -4,14 +4,11 @@ Every step can be repeated, since home sends the branch again after a broken con
 edits are never overwritten. The functions raise SotError or OSError.
 """
 
-from __future__ import annotations
-
 import os
 import tempfile
 from contextlib import suppress
 
 from sot_tui.base.errors import RefusedError, SotError, describe_error
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.plurals import pluralize
 from sot_tui.git import checkout, copies, git
 from sot_tui.git.decisions import guard
@@ -26,17 +23,14 @@ from sot_tui.git.merges import (
     target as targets,
 )
 from sot_tui.git.merges.pending import offering, offers
+from sot_tui.git.merges.pending.offers import Offer, OfferedTask
 from sot_tui.git.outcomes import recording
 from sot_tui.git.remove_worktree import RemovalConsent
 from sot_tui.servers import lfs, settings
 from sot_tui.servers.creating import require_copy
 from sot_tui.servers.surveying import count_own_commits
-from sot_tui.servers.values import INCOMING_REFS, name_branch_for_own_work
-
-if TYPE_CHECKING:
-    from sot_tui.git.merges.context import MergeContext
-    from sot_tui.git.merges.pending.offers import Offer, OfferedTask
-    from sot_tui.servers.values import BranchUpdate
+from sot_tui.servers.values import INCOMING_REFS, BranchUpdate, name_branch_for_own_work
+lazy from sot_tui.git.merges.context import MergeContext
 
 
 def find_undone_landing(update: BranchUpdate) -> str | None:

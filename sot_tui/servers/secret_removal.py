@@ -3,22 +3,17 @@
 A file is deleted only while it is as we wrote it. One that was edited here is the user's, and is named instead.
 """
 
-from __future__ import annotations
-
 import glob
 import os
+from collections.abc import Mapping
 
 from sot_tui.base import paths
 from sot_tui.base.errors import SotError, describe_error
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.git import git, side_folders
 from sot_tui.git.working_copy import disposable
 from sot_tui.servers.creating import require_copy
 from sot_tui.servers.surveying import digest_file
 from sot_tui.servers.values import Secrets
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
 
 
 def remove_secrets(environ: Mapping[str, str], folder: str) -> tuple[Secrets, tuple[str, ...]]:

@@ -1,29 +1,25 @@
 """At home: names the secrets that a server lacks, sends those that the user has agreed to, and takes them back."""
 
-from __future__ import annotations
-
 import base64
 import os
 from contextlib import suppress
 from functools import partial
+from typing import NamedTuple
+lazy from tempfile import TemporaryDirectory
 
 from sot_tui.agents import catalog
 from sot_tui.agents.project_rules import AgentInProject, DeniedFiles
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.json_values import JsonDecodingError, decode_value
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
 from sot_tui.git import git, ignored_files
 from sot_tui.notify import settings as push_settings
 from sot_tui.servers import links, lost_copies
+from sot_tui.servers.links import Link
 from sot_tui.servers.surveying import digest_file
-from sot_tui.servers.values import MAX_SECRET_BYTES, Secrets, SurveyQuestion
-
-if TYPE_CHECKING:
-    from sot_tui.comm.home import CommHome
-    from sot_tui.servers.connection import Server
-    from sot_tui.servers.links import Link
-    from sot_tui.servers.values import Survey
+from sot_tui.servers.values import MAX_SECRET_BYTES, Secrets, Survey, SurveyQuestion
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.servers.connection import Server
 
 _MAX_LINE_CHARS = 1000
 MAX_FILES = 20
@@ -68,8 +64,6 @@ def list_copied_files(project: str) -> CopiedFiles:
 
 def _list_denied_only_here(project: str, names: list[str]) -> set[str]:
     """Return the files that agents may not read here, unless the project's committed settings say so too."""
-    from tempfile import TemporaryDirectory  # noqa: PLC0415  (slow to import)
-
     denied_here = DeniedFiles(AgentInProject("", os.environ, (), (project,), (project,)))
     denied_names = {name for name in names if name in denied_here}
     if not denied_names:

@@ -1,21 +1,16 @@
 """At home: sends a branch to a project's copy on a server. Raises SotError or OSError."""
 
-from __future__ import annotations
-
 import os
+from typing import NamedTuple
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.plurals import pluralize
 from sot_tui.git import git
 from sot_tui.git.merges import plan as plans, undo
 from sot_tui.servers import gone_branches, links, lost_copies, outcomes, settings
-from sot_tui.servers.values import BranchUpdate, SurveyQuestion, name_branch_for_own_work
-
-if TYPE_CHECKING:
-    from sot_tui.servers.connection import Server
-    from sot_tui.servers.links import Link
-    from sot_tui.servers.values import Survey
+from sot_tui.servers.links import Link
+from sot_tui.servers.values import BranchUpdate, Survey, SurveyQuestion, name_branch_for_own_work
+lazy from sot_tui.servers.connection import Server
 
 _MAX_UNDONE = 50
 

@@ -1,15 +1,10 @@
 """The git settings that travel with a branch: home lists them, and the copy takes them over."""
 
-from __future__ import annotations
-
 import os
 
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.git import copies, git, project as projects
+from sot_tui.git.copies import ProjectCopy
 from sot_tui.git.merges import plan as plans
-
-if TYPE_CHECKING:
-    from sot_tui.git.copies import ProjectCopy
 
 _SENT_SETTINGS = (
     "user.name",

@@ -6,17 +6,12 @@ The copy of a shallow clone stays shallow when the project is deepened:
      `--D------'     With the history cut below B, it sends A, D and M.
 """
 
-from __future__ import annotations
-
 import tempfile
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 
 from sot_tui.base.disk import Disk
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.git import git
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
 
 
 def list_shallow_commits(folder: str) -> tuple[str, ...]:

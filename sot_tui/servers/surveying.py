@@ -1,37 +1,29 @@
 """On a server: answers what a project's home asks about a folder. It changes nothing. Raises SotError or OSError."""
 
-from __future__ import annotations
-
 import hashlib
 import os
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 
 from sot_tui.agents.definition import expand_home
 from sot_tui.agents.prompts.prompt_file import read_prompt_file
 from sot_tui.base.errors import RefusedError, SotError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import short_hash
 from sot_tui.fleet.planned.task_file import read_task_file
 from sot_tui.fleet.planned.values import MAX_TASKS
 from sot_tui.git import copies, git
 from sot_tui.git.branches import start_point
+from sot_tui.git.copies import ProjectCopy
 from sot_tui.git.merges import plan as plans, undo
 from sot_tui.git.merges.pending import offers
 from sot_tui.git.outcomes import judging
-from sot_tui.git.outcomes.task_records import Outcome
+from sot_tui.git.outcomes.task_records import Outcome, TaskRecords
 from sot_tui.notify import settings as push_settings
 from sot_tui.servers import guards
 from sot_tui.servers.shallow_clones import list_shallow_commits
-from sot_tui.servers.values import ServerTask, Survey
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
-
-    from sot_tui.agents.occupant import AgentOrShellInFolder
-    from sot_tui.comm.home import CommHome
-    from sot_tui.git.copies import ProjectCopy
-    from sot_tui.git.outcomes.task_records import TaskRecords
-    from sot_tui.servers.values import SurveyQuestion
+from sot_tui.servers.values import ServerTask, Survey, SurveyQuestion
+lazy from sot_tui.agents.occupant import AgentOrShellInFolder
+lazy from sot_tui.comm.home import CommHome
 
 _LISTED_COMMITS = 200
 _LISTED_TIPS = 500

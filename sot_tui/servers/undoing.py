@@ -1,20 +1,14 @@
 """Undoes a landing. If that came from a server, it is undone here first, and the server then restores the tasks."""
 
-from __future__ import annotations
-
 import os
 
 from sot_tui.base.errors import SotError, describe_error
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.client.machines import stored
 from sot_tui.git.merges import undo
-from sot_tui.git.merges.context import MergeFailureReason, MergeResult
+from sot_tui.git.merges.context import MergeContext, MergeFailureReason, MergeResult
 from sot_tui.servers import links, outcomes, sending
 from sot_tui.servers.connection import Server
 from sot_tui.servers.values import SurveyQuestion
-
-if TYPE_CHECKING:
-    from sot_tui.git.merges.context import MergeContext
 
 
 def undo_landing(context: MergeContext, plan: undo.UndoPlan) -> MergeResult:

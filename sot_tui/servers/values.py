@@ -1,12 +1,11 @@
 """What a project's home and its server tell each other. All that a server says is untrusted."""
 
-from __future__ import annotations
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.base.plurals import pluralize
 from sot_tui.fleet.planned.guards import ProjectGuards
-from sot_tui.git.merges.pending.offers import Offer  # noqa: TC001  (decoding uses it)
-from sot_tui.git.outcomes.task_records import Outcome  # noqa: TC001  (as above)
+from sot_tui.git.merges.pending.offers import Offer
+from sot_tui.git.outcomes.task_records import Outcome
 
 INCOMING_REFS = "refs/sot-tui/incoming"
 """A commit travels under `INCOMING_REFS/COMMIT`, in either direction, so that no transfer moves a branch."""

@@ -4,22 +4,16 @@ The user's commit hooks run on its files with the user's rights, so they run onl
 project's set-up does not run on them at all.
 """
 
-from __future__ import annotations
-
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.git import checkout, git, project as projects, worktrees
 from sot_tui.git.checks.output import pick_failure_line
 from sot_tui.git.merges import dry_run, hooks, inspection, plan as plans, wording, workbench
 from sot_tui.git.merges.commits import CommitsToMerge
-from sot_tui.git.merges.context import MergeStoppedError
+from sot_tui.git.merges.context import MergeContext, MergeStoppedError
 from sot_tui.git.merges.vetting import private_files
 from sot_tui.git.merges.vetting.hook_verdict import WholeChange
 from sot_tui.git.untrusted import checkout_guard
-
-if TYPE_CHECKING:
-    from sot_tui.git.merges.context import MergeContext
-    from sot_tui.git.merges.pending.offers import Offer
+lazy from sot_tui.git.merges.pending.offers import Offer
 
 _BRANCH = f"{worktrees.BRANCH_PREFIX}from-server"
 """The branch on which the hooks find the work. The server's own names are not trusted."""

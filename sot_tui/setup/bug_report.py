@@ -4,22 +4,15 @@ Users paste it into public bug reports. So it is built only from parts that are 
 a finding's details, an exception's message or a path of the user's.
 """
 
-from __future__ import annotations
-
 import platform
 import re
 import shutil
+from collections.abc import Iterator, Mapping, Sequence
 
 from sot_tui.agents.catalog import BUILT_IN
 from sot_tui.base import about, crash_log, runner
-from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.setup.doctor.finding import FindingLevel
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping, Sequence
-
-    from sot_tui.base.disk import Disk
-    from sot_tui.setup.doctor.finding import DoctorFinding
+from sot_tui.setup.doctor.finding import DoctorFinding, FindingLevel
+lazy from sot_tui.base.disk import Disk
 
 _VERSION_SECS = 10.0
 _MAX_ERRORS = 3

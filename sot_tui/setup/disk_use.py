@@ -3,25 +3,19 @@
 It never touches a ref, a worktree or mail, and it leaves whatever a running check, merge or agent uses.
 """
 
-from __future__ import annotations
-
 import os
 import stat
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from enum import Enum
+from typing import NamedTuple
 
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.fleet.reading.stored_terminals import read_stored_terminal_ids
+from sot_tui.fleet.reading.stored_terminals import StoredTerminals, read_stored_terminal_ids
 from sot_tui.git import git, side_folders
 from sot_tui.git.merges import locking
 from sot_tui.history import index, removed_agents
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Mapping
-
-    from sot_tui.fleet.reading.stored_terminals import StoredTerminals
 
 FREE_COMMAND = "sot-tui worktree-clean --caches"
 _BLOCK_BYTES = 512

@@ -5,8 +5,6 @@ package metadata and the versions from the names of `.dist-info` folders, which 
 dashboard.
 """
 
-from __future__ import annotations
-
 import operator
 import os
 import re

@@ -5,28 +5,22 @@ server, and then sends the agent one message. The test accepts only one dialog o
 whether to trust the empty folder.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Callable, Mapping
 from contextlib import suppress
+from typing import Any
 
 from sot_tui.agents import catalog
 from sot_tui.agents.doors.own_server import build_private_server_argv_prefix
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.program import executable_path, find_on_path
 from sot_tui.client.local_engine import LocalEngineClient
 from sot_tui.fleet.values.requests import KEYS
 from sot_tui.identity import announced_mail, scratch
 from sot_tui.setup.doctor.finding import DoctorFinding, fault, ok
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-    from typing import Any
-
-    from sot_tui.agents.definition import AgentDefinition
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.agents.definition import AgentDefinition
+lazy from sot_tui.comm.home import CommHome
 
 COST_NOTICE = "this starts a session of {name} in an empty folder, and costs about three short requests to its model"
 PROMPT = (

@@ -1,22 +1,15 @@
 """Tells whether agents' hooks and push notifications still need to be set up on this machine."""
 
-from __future__ import annotations
-
 import os
 import re
+from collections.abc import Mapping
 
 from sot_tui.agents import catalog
-from sot_tui.agents.sessions.session import BY_SIGNAL_FILE, RESTART, SET_UP
-from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.agents.sessions.session import BY_SIGNAL_FILE, RESTART, SET_UP, Session
 from sot_tui.hooks import install_targets
+from sot_tui.hooks.install_targets import InstallTarget
 from sot_tui.notify import settings
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.agents.sessions.session import Session
-    from sot_tui.comm.home import CommHome
-    from sot_tui.hooks.install_targets import InstallTarget
+lazy from sot_tui.comm.home import CommHome
 
 
 def find_accounts_without_hooks(home: CommHome, environ: Mapping[str, str], *, notify: bool) -> list[InstallTarget]:

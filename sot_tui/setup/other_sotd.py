@@ -1,13 +1,8 @@
 """Finds another program named `sotd`, such as the protocol's reference daemon, and passes commands to it."""
 
-from __future__ import annotations
-
 import os
-
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+from collections.abc import Mapping, Sequence
+from typing import NamedTuple
 
 _PASSED_ON_VARIABLE = "SOT_SOTD_PASSED_ON"
 """Holds the command that was passed on, so that a wrapper which leads back to us does not loop."""

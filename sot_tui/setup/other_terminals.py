@@ -4,26 +4,20 @@ Planning only reads. A problem with one agent's files does not stop the others, 
 settings file that cannot be read. `tui/setup.json` records the paths that setup created, so that removal is exact.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Mapping
 from contextlib import suppress
 from enum import Enum
+from typing import Any, NamedTuple
 
 from sot_tui.base import about, paths, program
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.json_file import JsonFile, stored_as
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.hooks import disabled_hooks, hook_entries, install_targets, plugin, settings, skills, status_line
+from sot_tui.hooks.install_targets import InstallTarget
 from sot_tui.hooks.skills import SkillFileState
 from sot_tui.setup import scripts
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-    from typing import Any
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.hooks.install_targets import InstallTarget
+lazy from sot_tui.comm.home import CommHome
 
 
 class SetupComponent(Enum):

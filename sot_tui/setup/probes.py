@@ -3,26 +3,22 @@
 Nothing is created, locked or written. Only this machine's own daemon is contacted.
 """
 
-from __future__ import annotations
-
 import os
 import stat
+from typing import NamedTuple
 
 from sot_tui.base.clock import read_env_seconds
 from sot_tui.base.errors import SotError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.client import endpoints, links, topology
 from sot_tui.client.endpoints import UnixEndpoint
+from sot_tui.client.links import ExpectedHubLinks, LinkStatus
 from sot_tui.comm import names, registry
 from sot_tui.comm.inbox_lock import DEFAULT_TIMEOUTS, READ_TIMEOUT_VARIABLE, WRITE_TIMEOUT_VARIABLE
 from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.setup.doctor.finding import FreeSpace, PathReadError, PathStatResult
-
-if TYPE_CHECKING:
-    from sot_tui.client.client import NoResponse
-    from sot_tui.client.links import ExpectedHubLinks, LinkStatus
-    from sot_tui.comm.home import CommHome
-
+lazy from sot_tui.client import client as wire
+lazy from sot_tui.client.client import NoResponse
+lazy from sot_tui.comm.home import CommHome
 
 DAEMON_TIMEOUT_SECS = 2.0
 """Timeout for a request to the local daemon. A healthy one answers within milliseconds."""
@@ -80,8 +76,6 @@ def ping_daemon(home: CommHome, host: str, endpoint: str) -> NoResponse | None:
     """Ping the local daemon. Return why it did not answer, or None if it did or none is listening."""
     if not isinstance(endpoints.parse_endpoint(endpoint), UnixEndpoint):
         return None
-    from sot_tui.client import client as wire  # noqa: PLC0415  (only needed if a daemon is listening)
-
     answer = wire.send_request(
         home.clock,
         endpoint,
@@ -103,8 +97,6 @@ def query_machine_links(home: CommHome, host: str) -> MachineLinksReport | None:
         return MachineLinksReport(concern, None)
     if not isinstance(endpoints.parse_endpoint(endpoint), UnixEndpoint):
         return MachineLinksReport(concern, None, f"{endpoint} is used instead of this machine's background service")
-    from sot_tui.client import client as wire  # noqa: PLC0415  (most machines have no links)
-
     caller = wire.build_client_identity(os.environ, host, "", home.path)
     answer = wire.send_request(home.clock, endpoint, caller, "version.query", {}, DAEMON_TIMEOUT_SECS)
     if isinstance(answer, wire.NoResponse):

@@ -4,8 +4,6 @@ In raw mode keys are not echoed, and a Ctrl+C that was meant for an agent is no 
 terminal's attributes, as they were before the first dashboard took it.
 """
 
-from __future__ import annotations
-
 import os
 import termios
 from contextlib import suppress

@@ -8,22 +8,17 @@ are overwritten only with `force`, and never removed. The `steward` script is in
 replaces another program.
 """
 
-from __future__ import annotations
-
 import os
 import stat
 from contextlib import suppress
 from enum import Enum
+from typing import NamedTuple
 
 from sot_tui.base.disk import FOLDER_MODE, read_first_bytes
 from sot_tui.base.errors import RefusedError, UnreadableError, describe_error
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.paths import make_folder
 from sot_tui.base.program import CLEAR_PYTHON_VARIABLES
-from sot_tui.comm.home import ensure_comm_home
-
-if TYPE_CHECKING:
-    from sot_tui.comm.home import CommHome
+from sot_tui.comm.home import CommHome, ensure_comm_home
 
 SCRIPTS = {
     "comm-context.sh": "context",

@@ -7,25 +7,24 @@ A file that someone else wrote or edited is never removed, and is overwritten on
 never called: the user is shown the command to run.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import sys
+from collections.abc import Mapping
 from contextlib import suppress
 from enum import Enum
+from typing import NamedTuple
+lazy import plistlib
+lazy import pwd
+lazy import shlex
+lazy from hashlib import sha256
+lazy from xml.parsers.expat import ExpatError
 
 from sot_tui.base import paths, program, user_input
-from sot_tui.base.disk import FILE_MODE
+from sot_tui.base.disk import FILE_MODE, Disk
 from sot_tui.base.errors import RefusedError, UnreadableError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.program import shell_quote
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.base.disk import Disk
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 NAME = "sotd"
 LAUNCHD_LABEL = "sot-tui.sotd"
@@ -396,9 +395,6 @@ def _read_service_environment(disk: Disk, service_file: ServiceFile, text: str) 
 
 def _parse_plist_variables(text: str) -> dict[str, str]:
     """Return the environment variables that a launchd plist sets. A malformed plist sets none."""
-    import plistlib  # noqa: PLC0415  (only needed on macOS)
-    from xml.parsers.expat import ExpatError  # noqa: PLC0415
-
     try:
         table = plistlib.loads(text.encode("utf-8", "surrogateescape")).get("EnvironmentVariables", {})
     except ValueError, AttributeError, ExpatError, plistlib.InvalidFileException:
@@ -410,8 +406,6 @@ def _parse_plist_variables(text: str) -> dict[str, str]:
 
 def _parse_unit_environment(assignments: list[tuple[str, str]]) -> _ServiceEnvironment:
     """Apply a systemd unit's `EnvironmentFile=` and `Environment="NAME=value" "OTHER=value"` lines in order."""
-    import shlex  # noqa: PLC0415  (only `service` and `doctor` need it)
-
     variables: dict[str, str] = {}
     has_env_file = False
     for key, value in assignments:
@@ -440,8 +434,6 @@ def _secret_file_variable_name(name: str) -> str:
 
 def is_linger_enabled(disk: Disk, folder: str = LINGER_FOLDER) -> bool | None:
     """Return whether this user's systemd services keep running after logout; None if unknown."""
-    import pwd  # noqa: PLC0415  (few commands need it)
-
     try:
         # The linger folder may not exist yet. If its parent is missing too, this raises, and the answer is unknown.
         disk.stat(os.path.dirname(folder))
@@ -532,6 +524,4 @@ def _escape_xml(text: str) -> str:
 
 
 def _sha256_hex(body: str) -> str:
-    from hashlib import sha256  # noqa: PLC0415  (only service files need it)
-
     return sha256(body.encode("utf-8", "surrogateescape")).hexdigest()

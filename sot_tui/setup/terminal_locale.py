@@ -1,7 +1,5 @@
 """Tells from the locale whether the user's terminal can show non-ASCII characters."""
 
-from __future__ import annotations
-
 import os
 
 from sot_tui.base import processes

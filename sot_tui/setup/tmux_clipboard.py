@@ -7,17 +7,13 @@ Example:
     `3.3a external`, then `DISPLAY=:0` and `-SSH_CONNECTION`: tmux can pass on a buffer, and the user is not on ssh.
 """
 
-from __future__ import annotations
-
 import os
 import re
+from collections.abc import Mapping
+from typing import NamedTuple
 
 from sot_tui.base import runner
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
 
 TIMEOUT_SECS = 5.0
 _QUERY = ("display-message", "-p", "#{version} #{set-clipboard}", ";", "show-environment")

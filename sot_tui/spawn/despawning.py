@@ -4,21 +4,16 @@ A process that may not act as a session cannot stop terminals (SUB-12). If the r
 before the daemon is asked to change anything.
 """
 
-from __future__ import annotations
+from collections.abc import Callable, Mapping
 
 from sot_tui.base import user_input
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import registry
 from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.identity import rows
 from sot_tui.identity.rows import DaemonTerminalInfo, TerminalRequestFailure
 from sot_tui.spawn.spawning import TerminalCommandFailure, TerminalCommandSuccess, explain_why_cannot_start_or_stop
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.identity.session_identity import SessionIdentity
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.identity.session_identity import SessionIdentity
 
 
 def despawn_agent(

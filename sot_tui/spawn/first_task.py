@@ -1,19 +1,14 @@
 """Delivers the task of `spawn --task` to the new agent: as a prompt from the user, or as mail from an agent."""
 
-from __future__ import annotations
+from collections.abc import Mapping
 
 from sot_tui.agents import abilities, catalog, custom_agents
 from sot_tui.base.errors import SotError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.client import routes
 from sot_tui.comm import registry
 from sot_tui.identity import rows, session_identity
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.identity.session_identity import SessionIdentity
+from sot_tui.identity.session_identity import SessionIdentity
+lazy from sot_tui.comm.home import CommHome
 
 _POLL_SECS = 0.2
 

@@ -4,26 +4,19 @@ Each probe runs in its own folder, `probe/<handle>/` in the message folder (LAY-
 the probe's name and the host name, but is not registered automatically. An existing probe is reused.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Mapping
 from contextlib import suppress
+from typing import Any
 
 from sot_tui.base.clock import read_env_seconds
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import names
 from sot_tui.identity import rows
-from sot_tui.identity.rows import TerminalRequestFailure
+from sot_tui.identity.rows import DaemonRequestSettings, TerminalRequestFailure
 from sot_tui.spawn import spawning
 from sot_tui.spawn.spawning import TerminalCommandFailure, TerminalCommandSuccess
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-    from typing import Any
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.identity.rows import DaemonRequestSettings
-    from sot_tui.identity.session_identity import SessionIdentity
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.identity.session_identity import SessionIdentity
 
 ORIGIN = "comm-probe"
 """The sender that the daemon records for input typed into a probe."""

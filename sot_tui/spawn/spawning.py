@@ -5,33 +5,27 @@ address that is still in the registry is not reused (NAM-17). A process that may
 terminals (SUB-12). If the registry is unreadable, the command fails before the daemon is asked to change anything.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Callable, Mapping
 from contextlib import suppress
+from typing import Any, NamedTuple
 
 from sot_tui.agents import arguments, catalog
 from sot_tui.agents.sessions import handle_links
 from sot_tui.base import real_paths
 from sot_tui.base.clock import format_timestamp, read_env_seconds
 from sot_tui.base.errors import SotError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
 from sot_tui.client import links, topology
 from sot_tui.comm import names, registry
+from sot_tui.comm.registry import Registry
 from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.identity import handle_spelling, rows, self_files, session_identity, user_check
 from sot_tui.identity.handle_owners import AddressOwnerLookup
 from sot_tui.identity.rows import DaemonRequestSettings, TerminalRequestFailure
+from sot_tui.identity.session_identity import Project, SessionIdentity
 from sot_tui.spawn import first_task, start_defaults
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-    from typing import Any
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.comm.registry import Registry
-    from sot_tui.identity.session_identity import Project, SessionIdentity
+lazy from sot_tui.comm.home import CommHome
 
 START_TIMEOUT_VARIABLE = "SOT_COMM_SPAWN_CAPSULE_WAIT"
 """The environment variable that sets how long to wait for a new row to become ready."""

@@ -4,22 +4,17 @@ Stored in `tui/start-defaults.json`. A worktree shares the entry of its main che
 stored: an agent must not be able to change how the user's next agent starts.
 """
 
-from __future__ import annotations
-
 import os
 from _thread import allocate_lock
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
+from typing import NamedTuple
 
 from sot_tui.agents import arguments, catalog
 from sot_tui.base import jsonline, paths
 from sot_tui.base.json_file import JsonFile, stored_as
 from sot_tui.base.json_values import decode_stored_or_none
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping, Sequence
-
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 MAX_PROJECTS = 200
 _WRITE_LOCK = allocate_lock()

@@ -4,29 +4,23 @@ Usage: `python -m sot_tui.tool_server.call AGENT`, with the parameters of `tools
 is printed. A server that was started before an upgrade runs this module too, so its name and usage must stay.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import sys
+from typing import Any
+lazy from tempfile import TemporaryFile
 
 from sot_tui.agents import catalog
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.sessions import handle_links
-from sot_tui.agents.talk.tool_calls import parse_tool_call
+from sot_tui.agents.talk.tool_calls import ToolCall, parse_tool_call
 from sot_tui.base.errors import ExitCode, RefusedError, SotError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.cli import dispatch
 from sot_tui.cli.shared import agent_command
 from sot_tui.cli.shared.console import print_stderr, set_typed_command
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.hooks import subagent
 from sot_tui.hooks.approval import decision
-
-if TYPE_CHECKING:
-    from typing import Any
-
-    from sot_tui.agents.talk.tool_calls import ToolCall
 
 
 def main(agent: str) -> int:
@@ -56,8 +50,6 @@ def _accept_call(agent: str, params: dict[str, Any]) -> ToolCall:
 
 
 def _replace_standard_input(text: str) -> None:
-    from tempfile import TemporaryFile  # noqa: PLC0415  (only a plan needs it)
-
     with TemporaryFile() as file:
         file.write(text.encode(errors="replace"))
         file.seek(0)

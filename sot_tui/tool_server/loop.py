@@ -6,19 +6,14 @@ Neither agent restarts a server that has died, and every agent has one. So this 
 in a child. A crash then loses one call, and an upgrade applies to the next.
 """
 
-from __future__ import annotations
-
 import json
 import signal
 import subprocess
 import sys
+from typing import Any
 
 from sot_tui.agents.talk import tools
 from sot_tui.agents.talk.trusted_program import ISOLATED_PYTHON
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from typing import Any
 
 _CALL_MODULE = "sot_tui.tool_server.call"
 _PROTOCOL_VERSIONS = ("2024-11-05", "2025-03-26", "2025-06-18", "2025-11-25")

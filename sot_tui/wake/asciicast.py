@@ -4,21 +4,16 @@ A truncated last line is skipped, because the recording may still be running. An
 number, so that no event can crash or stall the terminal emulator.
 """
 
-from __future__ import annotations
-
 import codecs
 import json
 import re
+from collections.abc import Iterator
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from sot_tui.base import text_encoding
 from sot_tui.base.text import sanitize_line
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from sot_tui.wake.replay import RecordedEvent
+lazy from sot_tui.wake.replay import RecordedEvent
 
 AGENT_FIELD = "sot_agent"
 """Our addition to the header: the key of the recorded agent."""

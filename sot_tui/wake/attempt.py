@@ -8,17 +8,18 @@ The screen can change between steps, so each step is decided from a fresh screen
 revision number. No I/O: the engine's wake service supplies the snapshots and performs the steps.
 """
 
-from __future__ import annotations
-
 from enum import Enum
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from sot_tui.wake import policy
-from sot_tui.wake.policy import UNSEEN, ScreenStillnessTracker, WakeAction
+from sot_tui.wake.policy import (
+    UNSEEN,
+    AgentStateForWakeDecision,
+    ScreenStillnessTracker,
+    TerminalObservation,
+    WakeAction,
+)
 from sot_tui.wake.prompt import InputBoxAvailability
-
-if TYPE_CHECKING:
-    from sot_tui.wake.policy import AgentStateForWakeDecision, TerminalObservation
 
 HOLD_SECS = 4.0
 """Seconds to wait for the screen to stop changing before leaving the attempt to the next tick."""

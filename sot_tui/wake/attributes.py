@@ -5,8 +5,6 @@ out-of-range attribute is skipped along with its parameters. If a colour's param
 sequence is ignored.
 """
 
-from __future__ import annotations
-
 import re
 
 from sot_tui.wake.cells import COLORS, NAMED_COLORS, PLAIN, CellAttributes, CellPalette, CellStyle

@@ -1,21 +1,13 @@
 """Reads the text in an input box, and tells what was typed from the agent's own hints. No I/O."""
 
-from __future__ import annotations
-
 import re
+from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
 
-from sot_tui.wake.box_position import find_start_of_text
-from sot_tui.wake.cells import join_cell_text
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.agents.input_boxes import InputBoxStyle
-    from sot_tui.wake.box_position import InputBox
-    from sot_tui.wake.cells import Cell
-    from sot_tui.wake.terminal import ScreenSnapshot
+from sot_tui.wake.box_position import InputBox, find_start_of_text
+from sot_tui.wake.cells import Cell, join_cell_text
+lazy from sot_tui.agents.input_boxes import InputBoxStyle
+lazy from sot_tui.wake.terminal import ScreenSnapshot
 
 _PADDING = 2
 """Maximum spaces between an empty box's prompt symbol and the cursor."""

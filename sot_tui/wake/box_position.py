@@ -4,17 +4,13 @@ The box is always located from the cursor, so a drawing of one in the conversati
 may belong to the box is counted in, so that its text is treated as a draft.
 """
 
-from __future__ import annotations
-
 import re
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from sot_tui.agents.input_boxes import BARRED, BORDERED, OPEN, InputBoxStyle
 from sot_tui.wake.cells import join_cell_text
 from sot_tui.wake.screen_lines import is_horizontal_rule, read_screen_lines
-
-if TYPE_CHECKING:
-    from sot_tui.wake.terminal import ScreenSnapshot
+lazy from sot_tui.wake.terminal import ScreenSnapshot
 
 MORE_LINES = re.compile(r"[↑↓] \d+ more")
 """The note in a border that some lines are scrolled out of view, such as `↑ 3 more`."""

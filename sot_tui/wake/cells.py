@@ -5,11 +5,11 @@ immutable and shared: a `CellPalette` creates each distinct cell once, and clear
 here may raise on any text that a program prints.
 """
 
-from __future__ import annotations
-
 import unicodedata
 from operator import attrgetter
 from typing import NamedTuple
+
+lazy from wcwidth import wcwidth
 
 
 class Cell(NamedTuple):
@@ -183,10 +183,9 @@ def _char_width(char: str) -> int:
     ):
         return 2 if unicodedata.east_asian_width(char) in {"W", "F"} else 1
     try:
-        from wcwidth import wcwidth  # noqa: PLC0415
+        return wcwidth(char)
     except ImportError:  # an upgrade removed it under a running row, which must not crash over one character
         return 0 if category[0] in "MC" else 1
-    return wcwidth(char)
 
 
 WIDTHS = _CharWidthCache()

@@ -20,21 +20,16 @@ The labels are "Yes" and "No", each is selected by its number, and the first has
 `is_truncated`: the command itself is not on the screen.
 """
 
-from __future__ import annotations
-
 import re
 import textwrap
+from collections.abc import Sequence
 from enum import Enum
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from sot_tui.agents.channels.effects import DENY, classify_dialog_option_effect
 from sot_tui.wake import dialog, plain_menus
 from sot_tui.wake.screen_lines import read_screen_lines
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.wake.terminal import ScreenSnapshot
+lazy from sot_tui.wake.terminal import ScreenSnapshot
 
 _TRUNCATED = re.compile(r"[↑↓] \d+ more\b|\[… \d+ lines?\]|\.\.\. (?:\w+ )?\d+ .*hidden|^ *[↑↓] +[1-9]\. | {2}[↑↓]$")
 """Matches the notes with which agents mark a truncated dialog."""

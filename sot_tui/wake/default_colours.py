@@ -1,10 +1,7 @@
 """A terminal's default text and background colours, from which programs choose a light or a dark theme."""
 
-from __future__ import annotations
-
 import re
-
-from sot_tui.base.light_typing import NamedTuple
+from typing import NamedTuple
 
 THEME_UPDATES = 2031
 """Mode: the program wants to be told when the colours change."""

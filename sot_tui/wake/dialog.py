@@ -17,21 +17,16 @@ For example, a screen of Codex that ends like this has a `PERMISSION` dialog wit
       Press enter to confirm or esc to cancel
 """
 
-from __future__ import annotations
-
 import re
+from collections.abc import Sequence
 from enum import Enum
 from itertools import pairwise
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from sot_tui.agents import catalog
 from sot_tui.agents.report import BLOCKED, SCREEN, StatusReport
 from sot_tui.wake.screen_lines import is_horizontal_rule, read_screen_lines
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.wake.terminal import ScreenSnapshot
+lazy from sot_tui.wake.terminal import ScreenSnapshot
 
 RECHECK_SECS = 0.5
 """The delay before the second read. An answered dialog may stay on screen for this long."""

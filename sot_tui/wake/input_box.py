@@ -3,10 +3,7 @@
 Typing is refused unless the box is clearly empty, and Enter unless it clearly holds just our own text.
 """
 
-from __future__ import annotations
-
 import re
-from typing import TYPE_CHECKING
 
 from sot_tui.agents import input_boxes
 from sot_tui.agents.input_boxes import OPEN, SHELL_MODE, InputBoxStyle
@@ -18,9 +15,7 @@ from sot_tui.wake.box_position import (
 )
 from sot_tui.wake.cells import join_cell_text
 from sot_tui.wake.screen_lines import read_screen_lines
-
-if TYPE_CHECKING:
-    from sot_tui.wake.terminal import ScreenSnapshot
+lazy from sot_tui.wake.terminal import ScreenSnapshot
 
 DIALOG = "it is waiting for an answer"
 NO_BOX = "its input box is not on the screen"

@@ -1,8 +1,6 @@
 """Says whether an agent has taken in its input, and so whether its screen can be believed. No I/O."""
 
-from __future__ import annotations
-
-from sot_tui.base.light_typing import NamedTuple
+from typing import NamedTuple
 
 NOT_READING = "it is not reading its terminal"
 NOT_SHOWN = "it has not shown what was last typed"

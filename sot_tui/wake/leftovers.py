@@ -1,17 +1,11 @@
 """Recognises text of ours that has stayed in an agent's input box. No I/O."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from sot_tui.wake.box_contents import BoxContents
 from sot_tui.wake.input_box import find_input_box, input_box_contains_only
 from sot_tui.wake.prompt import WAKE_LINE
 from sot_tui.wake.screen_lines import read_screen_lines
-
-if TYPE_CHECKING:
-    from sot_tui.agents.input_boxes import InputBoxStyle
-    from sot_tui.wake.terminal import ScreenSnapshot
+lazy from sot_tui.agents.input_boxes import InputBoxStyle
+lazy from sot_tui.wake.terminal import ScreenSnapshot
 
 
 def shows_notice(screen: ScreenSnapshot, style: InputBoxStyle) -> bool:

@@ -4,18 +4,13 @@ An agent may wrap the text, scroll its beginning out of view, or replace it with
 `[Pasted text #1 +59 lines]`. Everything that is visible must be ours, and a placeholder must fit what it hides.
 """
 
-from __future__ import annotations
-
 import re
 import unicodedata
+from collections.abc import Sequence
 from itertools import accumulate
-from typing import TYPE_CHECKING
 
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.agents.input_boxes import InputBoxStyle
-    from sot_tui.wake.box_contents import BoxContents
+lazy from sot_tui.agents.input_boxes import InputBoxStyle
+lazy from sot_tui.wake.box_contents import BoxContents
 
 _SHORTEST_COLLAPSED_LINE = 60
 """A shorter line is never taken to be behind a placeholder. The known agents show at least 150 characters."""

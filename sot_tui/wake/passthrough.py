@@ -4,8 +4,6 @@ Both are untrusted, so they are filtered twice: by the process that hosts the pr
 dashboard.
 """
 
-from __future__ import annotations
-
 import binascii
 import os
 import re

@@ -1,16 +1,12 @@
 """Splits a prompt into pieces to paste, so that the agent's input box takes it as literal text. No I/O."""
 
-from __future__ import annotations
-
 import re
 import shlex
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from sot_tui.agents.prompts.syntax import begins_with_literal_slash, list_mentions
-
-if TYPE_CHECKING:
-    from sot_tui.agents.input_boxes import InputBoxStyle
-    from sot_tui.agents.prompts.attachments import ExpandedPrompt
+lazy from sot_tui.agents.input_boxes import InputBoxStyle
+lazy from sot_tui.agents.prompts.attachments import ExpandedPrompt
 
 _CONTROLS = re.compile("(?:\x1b\\[|\x9b)20[01]~|[\x00-\x08\x0b-\x1f\x7f-\x9f]")
 """A bracketed paste marker (ESC [ 200 ~ or ESC [ 201 ~), or a control character other than tab and newline."""

@@ -13,18 +13,12 @@ For example, with the cursor below it:
 With the cursor after "Later", the same lines could be a list that the user is typing, and are no menu.
 """
 
-from __future__ import annotations
-
 import re
-from typing import TYPE_CHECKING
+from collections.abc import Sequence
 
 from sot_tui.wake import dialog
 from sot_tui.wake.screen_lines import read_screen_lines
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.wake.terminal import ScreenSnapshot
+lazy from sot_tui.wake.terminal import ScreenSnapshot
 
 _POINTER = re.compile(r"^( *)[>❯›▶▸►→➜] (?=\S)")
 """The marks with which other programs point at the selected option."""

@@ -11,10 +11,8 @@ screen are ignored after a while. No I/O: the caller passes in the time and scre
 Any other agent is held to the same rules. Its definition says what its box and a running turn look like.
 """
 
-from __future__ import annotations
-
 from enum import Enum
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from sot_tui.agents import abilities, catalog, terminal_status
 from sot_tui.fleet.evidence import derive_state_ignoring_background_tasks
@@ -24,11 +22,9 @@ from sot_tui.wake.input_box import DRAFT, InputBox, find_input_box
 from sot_tui.wake.intake import TAKEN_IN, InputIntake
 from sot_tui.wake.prompt import InputBoxAvailability, InputBoxState
 from sot_tui.wake.screen_lines import read_screen_lines
-
-if TYPE_CHECKING:
-    from sot_tui.agents.definition import AgentDefinition
-    from sot_tui.agents.report import StatusReport
-    from sot_tui.wake.terminal import ScreenSnapshot
+lazy from sot_tui.agents.definition import AgentDefinition
+lazy from sot_tui.agents.report import StatusReport
+lazy from sot_tui.wake.terminal import ScreenSnapshot
 
 STILL_SECS = 1.5
 """Seconds that the screen must be unchanged before anything is typed (WAK-03)."""

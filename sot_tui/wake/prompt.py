@@ -19,24 +19,19 @@ Claude Code's hint and a user's draft can differ only in style. In both of these
     ────────────────────────────
 """
 
-from __future__ import annotations
-
 import re
+from collections.abc import Sequence
 from enum import Enum
 from itertools import pairwise
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from sot_tui.agents.input_boxes import BORDERED, SHELL_MODE, InputBoxStyle, get_input_box_style
 from sot_tui.wake import input_box
 from sot_tui.wake.box_position import MORE_LINES, InputBox, find_input_box
 from sot_tui.wake.screen_lines import is_horizontal_rule, read_screen_lines
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.agents.definition import AgentDefinition
-    from sot_tui.wake.cells import Cell
-    from sot_tui.wake.terminal import ScreenSnapshot
+lazy from sot_tui.agents.definition import AgentDefinition
+lazy from sot_tui.wake.cells import Cell
+lazy from sot_tui.wake.terminal import ScreenSnapshot
 
 WAKE_LINE = "[sot-comm] you have mail: run comm-poll.sh"
 """The only line that a wake ever types (WAK-04)."""

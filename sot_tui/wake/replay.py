@@ -5,10 +5,9 @@ goes through the same terminal, prompt, dialog and policy code as a live agent t
 clock. Mail is assumed to be unread throughout, and input is assumed to be the user's. No I/O.
 """
 
-from __future__ import annotations
-
 import re
-from typing import TYPE_CHECKING, NamedTuple
+from collections.abc import Iterable, Iterator, Mapping
+from typing import NamedTuple
 
 from sot_tui.agents import abilities, catalog, terminal_status
 from sot_tui.fleet import evidence
@@ -16,12 +15,7 @@ from sot_tui.wake import dialog, policy, prompt
 from sot_tui.wake.prompt import InputBoxAvailability, InputBoxState
 from sot_tui.wake.screen_lines import read_screen_lines
 from sot_tui.wake.terminal import ScreenSnapshot, TerminalEmulator
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Mapping
-
-    from sot_tui.agents.definition import AgentDefinition
-
+lazy from sot_tui.agents.definition import AgentDefinition
 
 RecordedEvent = tuple[float, str, str]
 """A recorded event: seconds, kind, data."""

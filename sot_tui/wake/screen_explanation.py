@@ -3,12 +3,11 @@
 It decides nothing. Each verdict comes from the function that the engine uses, so the two cannot differ.
 """
 
-from __future__ import annotations
-
 import re
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Sequence
 
 from sot_tui.agents import input_boxes, terminal_status
+from sot_tui.agents.input_boxes import InputBoxStyle
 from sot_tui.agents.report import ERROR, PASSING
 from sot_tui.agents.terminal_status import TerminalStatus
 from sot_tui.base.text import sanitize_line
@@ -17,14 +16,9 @@ from sot_tui.wake import input_box
 from sot_tui.wake.box_position import find_start_of_text
 from sot_tui.wake.screen_lines import read_screen_lines
 from sot_tui.wake.turn_endings import read_early_ending
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from sot_tui.agents.definition import AgentDefinition, Pairs
-    from sot_tui.agents.input_boxes import InputBoxStyle
-    from sot_tui.wake.cells import Cell
-    from sot_tui.wake.terminal import ScreenSnapshot
+lazy from sot_tui.agents.definition import AgentDefinition, Pairs
+lazy from sot_tui.wake.cells import Cell
+lazy from sot_tui.wake.terminal import ScreenSnapshot
 
 _QUOTED_CHARS = 160
 

@@ -1,16 +1,10 @@
 """Reads a screen as lines of text."""
 
-from __future__ import annotations
-
 import re
-from typing import TYPE_CHECKING
+from collections.abc import Sequence
 
 from sot_tui.wake.cells import Cell, join_cell_text
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.wake.terminal import ScreenSnapshot
+lazy from sot_tui.wake.terminal import ScreenSnapshot
 
 _RULE = "─"
 _LABEL = re.compile(r"─+ (?P<label>\S(?:.*\S)?) ─+")

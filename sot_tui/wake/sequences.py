@@ -4,11 +4,9 @@ It answers the queries that agents send, except the kitty keyboard query, which 
 An unknown sequence is dropped entirely. Titles, reports and pending replies are bounded.
 """
 
-from __future__ import annotations
-
 import re
 from collections import deque
-from typing import TYPE_CHECKING
+from collections.abc import Callable
 
 from sot_tui.agents import catalog
 from sot_tui.agents.report import PROGRESS, REPORT, TITLE
@@ -27,11 +25,7 @@ from sot_tui.wake.buffer.movements import (
     WRAP,
 )
 from sot_tui.wake.default_colours import DARK, THEME_UPDATES, format_x11_colour
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.wake.buffer.grid import ScreenGrid
+lazy from sot_tui.wake.buffer.grid import ScreenGrid
 
 FOCUS = 1004
 """Mode: the program wants focus events."""

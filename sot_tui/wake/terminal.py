@@ -8,9 +8,8 @@ The emulator never raises and never loses the text after an unknown sequence. It
 limits. It does no I/O: the process that owns the agent's pseudo-terminal passes in the output and the time.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, NamedTuple
+from collections.abc import Callable
+from typing import NamedTuple
 
 from sot_tui.wake.buffer.grid import ScreenGrid
 from sot_tui.wake.buffer.movements import CURSOR
@@ -18,9 +17,6 @@ from sot_tui.wake.buffer.screen_rows import history_entry_to_row, resize_row
 from sot_tui.wake.cells import Cell, CellPalette
 from sot_tui.wake.sequences import NON_DRAWING_SEQUENCE, SequenceInterpreter
 from sot_tui.wake.tokens import OutputTokenizer
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 __all__ = ["Cell", "ScreenSnapshot", "TerminalEmulator"]
 

@@ -6,8 +6,6 @@ regular expression, and split or unusual ones go through a state machine one cha
 part of a sequence is emitted as text, no text after one is lost, and the buffer for an unfinished one is bounded.
 """
 
-from __future__ import annotations
-
 import codecs
 import re
 from typing import Protocol

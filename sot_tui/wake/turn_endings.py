@@ -1,9 +1,6 @@
 """Reads from an idle agent's screen how its last turn ended, by the `[endings]` of its definition. No I/O."""
 
-from __future__ import annotations
-
 import re
-from typing import TYPE_CHECKING
 
 from sot_tui.agents import input_boxes
 from sot_tui.agents.report import ERROR, IDLE, PASSING, SCREEN, TEXT_LIMIT, StatusReport
@@ -12,10 +9,8 @@ from sot_tui.agents.transcripts.summaries import endings
 from sot_tui.comm.report_line import KEYWORD
 from sot_tui.wake.input_box import find_input_box
 from sot_tui.wake.screen_lines import read_screen_lines
-
-if TYPE_CHECKING:
-    from sot_tui.agents.definition import AgentDefinition
-    from sot_tui.wake.terminal import ScreenSnapshot
+lazy from sot_tui.agents.definition import AgentDefinition
+lazy from sot_tui.wake.terminal import ScreenSnapshot
 
 _TEXT = re.compile(r"[^\s─-▟]")
 """Any character but those of borders and scrollbars."""

@@ -1,9 +1,6 @@
 """The buttons below the terminal on a touch screen, for the keys that an on-screen keyboard lacks."""
 
-from __future__ import annotations
-
 from html import escape
-from typing import TYPE_CHECKING
 from urllib.parse import quote
 
 from sot_tui.engine.terminals.capsule.keys import encode_key
@@ -12,9 +9,7 @@ from sot_tui.keys import table
 from sot_tui.keys.contexts import KeyContext
 from sot_tui.keys.settings import load_keymap
 from sot_tui.screens.terminals import key_values, reserved_keys
-
-if TYPE_CHECKING:
-    from sot_tui.base.config import Config
+lazy from sot_tui.base.config import Config
 
 _FIXED_KEYS = {
     "Esc": KeyPress("escape"),

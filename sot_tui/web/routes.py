@@ -1,7 +1,5 @@
 """The page's HTTP routes. textual-serve provides the terminal script, its font and the web socket to a dashboard."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from pathlib import Path

@@ -8,8 +8,6 @@ Browsers send a host's cookies to all its ports, so the page and its cookie are 
 Behind an ssh tunnel the browser sees another port, so the page has only relative URLs.
 """
 
-from __future__ import annotations
-
 import asyncio
 import hmac
 import re
@@ -17,15 +15,14 @@ import secrets
 import shlex
 import signal
 import sys
-from typing import TYPE_CHECKING
+
+lazy from aiohttp import web
+lazy from aiohttp.typedefs import Handler, Middleware
 
 from sot_tui.base import options, peers
 from sot_tui.base.errors import ExitCode
 from sot_tui.cli.shared.console import print_stderr, report_usage_error, write_stdout
-
-if TYPE_CHECKING:
-    from aiohttp import web
-    from aiohttp.typedefs import Handler, Middleware
+lazy from sot_tui.web.routes import create_page_app
 
 USAGE = """\
 Examples:
@@ -80,10 +77,6 @@ def main(argv: list[str]) -> int:
 
 
 async def _serve_dashboard(port: int, *, writes: bool) -> int:
-    from aiohttp import web  # noqa: PLC0415  (the extra may be missing)
-
-    from sot_tui.web.routes import create_page_app  # noqa: PLC0415  (as above)
-
     auth = _BrowserAuthenticator()
     app = web.Application(middlewares=[auth.create_middleware()])
     app.on_response_prepare.append(auth.add_security_headers)
@@ -119,7 +112,6 @@ class _BrowserAuthenticator:
 
     def create_middleware(self) -> Middleware:
         """Return the middleware that authenticates every request."""
-        from aiohttp import web  # noqa: PLC0415  (the extra may be missing)
 
         @web.middleware
         async def authenticate_request(request: web.Request, handler: Handler) -> web.StreamResponse:

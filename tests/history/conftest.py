@@ -1,7 +1,5 @@
 """Fixtures for the conversation history tests: the home folder, and a function that runs `sot-tui` in this process."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """`sot-tui find` and its index, on recorded conversations and on everything else that lies beside them."""
 
-from __future__ import annotations
-
 import fcntl
 import json
 import os

@@ -1,7 +1,5 @@
 """Finished work, from recorded conversations and real repositories."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """A year of conversations and one huge file: every hit, in bounded memory. `bench/find.py` takes the times."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

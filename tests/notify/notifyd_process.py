@@ -1,7 +1,5 @@
 """Runs `sot-tui notifyd` as a real process, checks its log as it is written, and sends it requests."""
 
-from __future__ import annotations
-
 import os
 import re
 import signal

@@ -1,16 +1,12 @@
 """Sample events and request frames for the notifier's tests."""
 
-from __future__ import annotations
-
 import json
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import Any
 
 from sot_tui.notify.composer import SummaryCommandConfig
 from sot_tui.notify.event import NotifyEvent
 from tests.support.programs import build_shebang
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 PI_TURN = NotifyEvent(
     version=1,

@@ -1,7 +1,5 @@
 """Claims: what is claimed, for how long, and who may release it."""
 
-from __future__ import annotations
-
 from threading import Barrier, Thread
 
 from sot_tui.notify.claims import FinishedTurnKey, PushedTurnRegistry, make_finished_turn_key

@@ -1,11 +1,9 @@
 """The composer, with real programs that compose, hang, lie and flood."""
 
-from __future__ import annotations
-
 import json
 import os
+from pathlib import Path
 from threading import Thread
-from typing import TYPE_CHECKING
 
 import pytest
 
@@ -25,9 +23,6 @@ from sot_tui.notify.decide import GeneratedPushText
 from sot_tui.notify.labels import SessionLabelStore, is_valid_push_body, is_valid_session_label
 from tests.notify.sample_events import PERMISSION_REQUEST, PI_TURN, STOP, write_summary_program
 from tests.notify.stand_ins import home
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 __all__ = ["home"]
 

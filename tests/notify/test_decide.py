@@ -1,9 +1,5 @@
 """Which events cause a push, and what the push says."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 import pytest
 
 from sot_tui.notify.decide import (
@@ -13,10 +9,8 @@ from sot_tui.notify.decide import (
     decide_push,
     get_project_name_from_cwd,
 )
+from sot_tui.notify.event import NotifyEvent
 from tests.notify.sample_events import IDLE, PERMISSION_REQUEST, PI_TURN, SESSION_END, STOP
-
-if TYPE_CHECKING:
-    from sot_tui.notify.event import NotifyEvent
 
 
 @pytest.mark.parametrize(

@@ -1,7 +1,5 @@
 """The notifier inside the engine: who serves the hooks, what the engine pushes by itself, and what a restart keeps."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os
@@ -11,8 +9,9 @@ import subprocess
 import sys
 import threading
 import time
+from collections.abc import Mapping
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
@@ -41,16 +40,12 @@ from sot_tui.notify import (
 from sot_tui.notify.decide import PushNotification
 from sot_tui.notify.decision_log import PushSendResult
 from tests.notify.notifyd_process import ACCEPTED, DUPLICATE, LONG_TIMEOUT_COMMAND, Notifyd
+from tests.notify.ntfy import ScriptedNtfy
 from tests.notify.sample_events import PI_TURN, fields, line
 from tests.notify.test_quiet import around_now, settings as set_up
 from tests.support.polling import eventually, read_json_lines
 from tests.support.process_resources import list_open_files_below
 from tests.support.screens.real_engine import put_entries
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from tests.notify.ntfy import ScriptedNtfy
 
 SOTD = str(Path(sys.executable).with_name("sotd"))
 DEADLINE_SECS = 60.0

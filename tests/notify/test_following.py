@@ -1,10 +1,7 @@
 """The decision log as it grows: what is new is told once, whatever happens to the file."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
 
@@ -12,13 +9,16 @@ from sot_tui.base.errors import UnreadableError
 from sot_tui.comm.home import CommHome
 from sot_tui.notify import decision_log, engine_pushes, event as events
 from sot_tui.notify.decide import SEND, SILENT
-from sot_tui.notify.decision_feed import ENTRIES_LOST, MAX_POLL_BYTES, DecisionLogFollower, parse_decision_feed_entry
+from sot_tui.notify.decision_feed import (
+    ENTRIES_LOST,
+    MAX_POLL_BYTES,
+    DecisionFeedEntry,
+    DecisionLogFollower,
+    parse_decision_feed_entry,
+)
 from tests.notify.sample_events import STOP
 from tests.notify.stand_ins import home
 from tests.support.process_resources import list_open_files_below
-
-if TYPE_CHECKING:
-    from sot_tui.notify.decision_feed import DecisionFeedEntry
 
 __all__ = ["home"]
 

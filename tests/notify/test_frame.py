@@ -1,7 +1,5 @@
 """Valid and invalid requests, and the lines that answer them."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

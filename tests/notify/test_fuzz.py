@@ -1,29 +1,22 @@
 """Spoiled requests by the thousand: a daemon answers each with one of three lines."""
 
-from __future__ import annotations
-
 import random
 import select
 import socket
 from collections import Counter
+from collections.abc import Iterator
 from contextlib import ExitStack, suppress
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
 from sot_tui.notify import decide, server as servers, socket_lines as frames
-from sot_tui.notify.claims import make_finished_turn_key
+from sot_tui.notify.claims import FinishedTurnKey, make_finished_turn_key
+from sot_tui.notify.event import NotifyEvent
 from tests.notify.notifyd_process import ACCEPTED, ANSWERS, DUPLICATE, REJECTED, Notifyd, read_reply, send_bytes
+from tests.notify.ntfy import ScriptedNtfy
 from tests.notify.sample_events import IDLE, PERMISSION_REQUEST, PI_TURN, STOP, fields, line
 from tests.notify.test_server import Daemon
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
-
-    from sot_tui.notify.claims import FinishedTurnKey
-    from sot_tui.notify.event import NotifyEvent
-    from tests.notify.ntfy import ScriptedNtfy
 
 pytestmark = pytest.mark.bytes
 

@@ -1,22 +1,17 @@
 """How a hook's stdin and transcript become one event."""
 
-from __future__ import annotations
-
 import json
 import os
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
 from hypothesis import given, strategies as st
 
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.notify import event as events, hook, text, transcript
+from sot_tui.notify.event import NotifyEvent
 from tests.notify.stand_ins import home
 from tests.support.fake_system import JumpingClock
-
-if TYPE_CHECKING:
-    from sot_tui.notify.event import NotifyEvent
 
 __all__ = ["home"]
 

@@ -1,14 +1,14 @@
 """Session labels, with real files and real programs."""
 
-from __future__ import annotations
-
 import errno
 import json
 import os
 import stat
 import subprocess
+from collections.abc import Callable
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import Any
 
 import pytest
 
@@ -16,9 +16,10 @@ from sot_tui.base.clock import SystemClock
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.notify import delivery, labels
 from sot_tui.notify.composer import SummaryCommandRunner, make_push_text_generator
-from sot_tui.notify.decide import GeneratedPushText
+from sot_tui.notify.decide import GeneratedPushText, PushNotification
 from sot_tui.notify.decision_log import PushSendResult
 from sot_tui.notify.delivery import PushDeliveryContext
+from sot_tui.notify.event import NotifyEvent
 from sot_tui.notify.labels import SessionLabelStore, SessionLabelStoreError, SessionLabelUpdatePlan, hash_string_pair
 from sot_tui.notify.socket_lines import NotifyRequestFrame
 from tests.notify.sample_events import IDLE, PERMISSION_REQUEST, PI_TURN, SESSION_END, STOP, write_summary_program
@@ -26,13 +27,6 @@ from tests.notify.stand_ins import home
 from tests.protocol.faults.disks import FailingDisk, record_steps
 from tests.support.e2e.cli_sandbox import COMMAND
 from tests.support.forking import preloaded
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from pathlib import Path
-
-    from sot_tui.notify.decide import PushNotification
-    from sot_tui.notify.event import NotifyEvent
 
 __all__ = ["home"]
 

@@ -3,16 +3,15 @@
 No others may occur: a daemon that is told to stop finishes the work it has accepted.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import signal
 import socket
 import subprocess
+from collections.abc import Iterator
 from contextlib import contextmanager
+from pathlib import Path
 from threading import Event as Flag, Thread
-from typing import TYPE_CHECKING
 
 import pytest
 
@@ -26,15 +25,10 @@ from tests.notify.notifyd_process import (
     read_reply,
     send_bytes,
 )
+from tests.notify.ntfy import ScriptedNtfy
 from tests.notify.sample_events import PI_TURN, fields, line
 from tests.notify.test_server import Daemon
 from tests.support.polling import read_json_lines
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
-
-    from tests.notify.ntfy import ScriptedNtfy
 
 pytestmark = pytest.mark.stress
 

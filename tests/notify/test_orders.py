@@ -4,34 +4,29 @@ Each order is played by real servers on a real socket that push to a real topic;
 path. The hook's side is the protocol's own rule: what is neither accepted nor a duplicate is delivered inline, once.
 """
 
-from __future__ import annotations
-
 import random
 from collections import Counter
+from collections.abc import Callable
+from pathlib import Path
 from threading import Event as Flag, Thread
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 import pytest
 
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.notify import delivery, socket_lines as frames
+from sot_tui.notify.decide import PushNotification
+from sot_tui.notify.decision_log import PushSendResult
 from sot_tui.notify.delivery import PushDeliveryContext
+from sot_tui.notify.event import NotifyEvent
 from sot_tui.notify.sender import PushSender
 from sot_tui.notify.settings import PushTarget
 from sot_tui.notify.socket_lines import NotifyRequestFrame
 from tests.notify.notifyd_process import ACCEPTED, DUPLICATE
+from tests.notify.ntfy import ScriptedNtfy
 from tests.notify.sample_events import IDLE, PERMISSION_REQUEST, PI_TURN, SESSION_END, STOP
 from tests.notify.test_server import DEADLINE_SECS, Daemon
 from tests.support.fake_system import JumpingClock
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from pathlib import Path
-
-    from sot_tui.notify.decide import PushNotification
-    from sot_tui.notify.decision_log import PushSendResult
-    from sot_tui.notify.event import NotifyEvent
-    from tests.notify.ntfy import ScriptedNtfy
 
 pytestmark = pytest.mark.daemon
 

@@ -1,7 +1,5 @@
 """What the engine has to say by itself: which mail and which lock is news, once each, whatever the order of looks."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

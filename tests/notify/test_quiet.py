@@ -1,16 +1,16 @@
 """Quiet hours: which pushes they hold back, and the one digest after them, whoever held them back and whoever tells."""
 
-from __future__ import annotations
-
 import fcntl
 import json
 import os
 import subprocess
 import threading
 import time
+from collections.abc import Callable
 from contextlib import contextmanager
 from pathlib import Path
-from typing import TYPE_CHECKING, cast
+from threading import Event
+from typing import cast
 
 import pytest
 
@@ -22,17 +22,12 @@ from sot_tui.notify.decision_log import PushSendResult
 from sot_tui.notify.quiet import QuietHours
 from sot_tui.notify.socket_lines import NotifyRequestFrame
 from tests.notify.notifyd_process import ACCEPTED, Notifyd
+from tests.notify.ntfy import ScriptedNtfy
 from tests.notify.sample_events import PERMISSION_REQUEST, PI_TURN, STOP, fields, line
 from tests.notify.stand_ins import home
 from tests.support.e2e.cli_sandbox import COMMAND
 from tests.support.fake_system import JumpingClock
 from tests.support.polling import read_json_lines, until
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from threading import Event
-
-    from tests.notify.ntfy import ScriptedNtfy
 
 __all__ = ["home"]
 

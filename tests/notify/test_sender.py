@@ -1,14 +1,11 @@
 """The sender: a real server, real requests, and the decision log."""
 
-from __future__ import annotations
-
 import json
 import os
 import socket
 import threading
 from pathlib import Path
 from threading import Thread
-from typing import TYPE_CHECKING
 
 import pytest
 
@@ -18,17 +15,15 @@ from sot_tui.notify import decision_log, delivery, hook, sender as senders, sett
 from sot_tui.notify.decide import GeneratedPushText, PushNotification
 from sot_tui.notify.decision_log import DecisionLogEntry
 from sot_tui.notify.delivery import PushDeliveryContext
+from sot_tui.notify.event import NotifyEvent
 from sot_tui.notify.rate_limit import RateLimitFile, RateLimitPause
 from sot_tui.notify.sender import PushSender, PushSendResult
 from sot_tui.notify.settings import PushTarget
 from sot_tui.notify.socket_lines import NotifyRequestFrame
+from tests.notify.ntfy import ScriptedNtfy
 from tests.notify.sample_events import PERMISSION_REQUEST, PI_TURN, SESSION_END, STOP
 from tests.notify.stand_ins import home
 from tests.support.fake_system import JumpingClock
-
-if TYPE_CHECKING:
-    from sot_tui.notify.event import NotifyEvent
-    from tests.notify.ntfy import ScriptedNtfy
 
 __all__ = ["home"]
 

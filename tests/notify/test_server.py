@@ -1,37 +1,30 @@
 """The server, with a real socket, real threads and a real topic."""
 
-from __future__ import annotations
-
 import os
 import select
 import socket
 import stat
 import time
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
+from pathlib import Path
 from threading import Event as Flag, Thread
-from typing import TYPE_CHECKING
 
 import pytest
 
 from sot_tui.base.clock import SystemClock
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.notify import listening_socket, socket_lines as frames
-from sot_tui.notify.decide import GeneratedPushText
+from sot_tui.notify.decide import GeneratedPushText, PushNotification
 from sot_tui.notify.decision_log import PushSendResult
 from sot_tui.notify.delivery import PushDeliveryContext
+from sot_tui.notify.event import NotifyEvent
 from sot_tui.notify.listening_socket import NotifySocketOpenError
 from sot_tui.notify.server import NotifyServer
 from sot_tui.notify.socket_lines import NotifyRequestFrame
 from tests.notify.notifyd_process import send_bytes
 from tests.notify.sample_events import IDLE, PERMISSION_REQUEST, PI_TURN, SESSION_END, STOP, fields, line
 from tests.support.fake_system import JumpingClock
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-    from pathlib import Path
-
-    from sot_tui.notify.decide import PushNotification
-    from sot_tui.notify.event import NotifyEvent
 
 ACCEPTED, DUPLICATE, REJECTED = (frames.encode_ack(word) for word in ("accepted", "duplicate", "rejected"))
 DEADLINE_SECS = 60

@@ -1,14 +1,13 @@
 """Who pushes otherwise than this environment says: an engine that was left behind, or a `notifyd`, and what is said."""
 
-from __future__ import annotations
-
 import json
 import os
+import subprocess
 import sys
 import time
+from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
 
@@ -20,15 +19,10 @@ from sot_tui.notify.settings import PushTarget
 from sot_tui.setup.doctor import notifier_checks
 from sot_tui.setup.doctor.finding import FindingLevel
 from tests.notify.notifyd_process import Notifyd
+from tests.notify.ntfy import ScriptedNtfy
 from tests.notify.test_standing import info, ran
 from tests.support.forking import preloaded
 from tests.support.screens.real_engine import put_entries
-
-if TYPE_CHECKING:
-    import subprocess
-    from collections.abc import Iterator
-
-    from tests.notify.ntfy import ScriptedNtfy
 
 SOTD = str(Path(sys.executable).with_name("sotd"))
 DEADLINE_SECS = 60.0

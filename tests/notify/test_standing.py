@@ -1,13 +1,11 @@
 """What `info` and `doctor` say of the notifier: real commands beside a real daemon and a real topic."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess
 import tempfile
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
@@ -25,12 +23,10 @@ from sot_tui.notify import (
 from sot_tui.notify.decision_feed import LoggedPushDecision, PushOutcome
 from sot_tui.notify.decision_log import DecisionLogEntry
 from tests.notify.notifyd_process import ACCEPTED, LONG_TIMEOUT_COMMAND, Notifyd
+from tests.notify.ntfy import ScriptedNtfy
 from tests.notify.sample_events import PI_TURN, fields, line
 from tests.notify.test_quiet import around_now, base, settings
 from tests.support.polling import until
-
-if TYPE_CHECKING:
-    from tests.notify.ntfy import ScriptedNtfy
 
 
 def ran(*words: str, **more: str) -> str:

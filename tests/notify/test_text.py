@@ -1,7 +1,5 @@
 """Worked examples of text budgets, conversion to plain text, and truncation with an ellipsis."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given, strategies as st
 

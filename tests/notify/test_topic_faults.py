@@ -3,14 +3,12 @@
 NFA-08: a failed HTTP request is retried a limited number of times.
 """
 
-from __future__ import annotations
-
 import socket
 import struct
 import time
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from threading import Event as Flag, Thread
-from typing import TYPE_CHECKING
 
 import pytest
 
@@ -19,13 +17,9 @@ from sot_tui.notify import sender as senders
 from sot_tui.notify.decide import PushNotification
 from sot_tui.notify.sender import PushSender, PushSendResult
 from sot_tui.notify.settings import PushTarget
+from tests.notify.ntfy import ScriptedNtfy
 from tests.support.fake_system import JumpingClock
 from tests.support.polling import until
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-
-    from tests.notify.ntfy import ScriptedNtfy
 
 NOTICE = PushNotification("project · earth:3", "body", "done")
 GOOD = b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n"

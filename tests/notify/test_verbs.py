@@ -1,7 +1,5 @@
 """The notifier's commands as real processes."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal
@@ -9,23 +7,19 @@ import socket
 import subprocess
 import sys
 import time
+from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
 from sot_tui.notify import socket_lines as frames
+from tests.notify.ntfy import ScriptedNtfy
 from tests.notify.sample_events import PI_TURN, fields, line
 from tests.notify.test_server import Daemon, answering
 from tests.support.e2e.cli_sandbox import COMMAND
 from tests.support.forking import preloaded
 from tests.support.screens.real_engine import put_entries
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
-
-    from tests.notify.ntfy import ScriptedNtfy
 
 pytestmark = pytest.mark.e2e
 

@@ -4,15 +4,11 @@ It deliberately avoids the product's codec: frames are written by hand, and repl
 name.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os
-from typing import TYPE_CHECKING, Any, Self
-
-if TYPE_CHECKING:
-    from types import TracebackType
+from types import TracebackType
+from typing import Any, Self
 
 DEADLINE_S = 60.0
 """How long to wait for a reply. This only ends a hung test."""

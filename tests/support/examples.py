@@ -1,7 +1,5 @@
 """Decorators that run a property test with few examples normally, and with many in the torture suite."""
 
-from __future__ import annotations
-
 import inspect
 
 import pytest

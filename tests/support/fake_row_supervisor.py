@@ -1,19 +1,14 @@
 """An in-memory replacement for `RowManager`, for testing its callers without starting terminals."""
 
-from __future__ import annotations
-
+import asyncio
 import os
+from collections.abc import Callable
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING
 
 from sot_tui.comm import names
 from sot_tui.engine.terminals.row import FINAL_PHASES, NewTerminalSpec, Row, TerminalPhase, TerminalRequestRefused
 from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
 from sot_tui.wake.terminal import TerminalEmulator
-
-if TYPE_CHECKING:
-    import asyncio
-    from collections.abc import Callable
 
 
 @dataclass(frozen=True)

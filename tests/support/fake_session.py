@@ -1,12 +1,10 @@
 """A fake session, inside or outside a row, with its comm home, project and ancestor processes."""
 
-from __future__ import annotations
-
 import copy
 import json
 import os
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.disk import Disk
@@ -14,9 +12,7 @@ from sot_tui.base.process_backends.interface import ProcessStatus
 from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.comm.home import CommHome
 from sot_tui.identity import joining, session_identity
-
-if TYPE_CHECKING:
-    from sot_tui.identity.session_identity import SessionIdentity, UserIdentityFileAndProject
+from sot_tui.identity.session_identity import SessionIdentity, UserIdentityFileAndProject
 
 NOW = 1_767_323_045.0
 """2026-01-02T03:04:05Z, the current time in every fake session."""

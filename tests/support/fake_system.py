@@ -1,15 +1,10 @@
 """Fakes for time, mounts and processes: a clock that never waits, a configurable mount table and a process table."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Callable
 
 from sot_tui.base import processes
 from sot_tui.base.disk import Disk
 from sot_tui.base.process_proof import ProcessRecord, build_record_for_this_process
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 FRESH_MOUNT = b"27 1 254:0 / / rw,relatime - ext4 /dev/vda rw\n"
 """A mountinfo on which all reads count as fresh, so that tests behave the same in a container."""

@@ -1,24 +1,18 @@
 """Runs the real control socket server in the test's event loop, with a real comm home and in-memory rows."""
 
-from __future__ import annotations
-
 import asyncio
 import os
+from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import asynccontextmanager
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
-from sot_tui.engine.client import TerminalUnavailable
+from sot_tui.comm.home import CommHome
+from sot_tui.engine.client import Command, TerminalUnavailable
 from sot_tui.engine.control_socket.server import ControlServer, ControlServerConfig
+from sot_tui.engine.mail.filer import OfferToLinks
 from sot_tui.fleet.values.fleet import Fleet
 from sot_tui.identity import ancestry
 from tests.support.fake_row_supervisor import FakeRowSupervisor
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable, Mapping
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.engine.client import Command
-    from sot_tui.engine.mail.filer import OfferToLinks
 
 DEADLINE_S = 60.0
 

@@ -1,19 +1,15 @@
 """A fake joined session for hook tests, with a handle, mail, a transcript and a session id."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.comm import mounts
+from sot_tui.comm.home import CommHome
 from sot_tui.hooks import hook_events, turn_end
 from sot_tui.hooks.hook_input import HookInput
 from tests.support.fake_session import NOW, FakeSession, MachineWithAncestors
-
-if TYPE_CHECKING:
-    from sot_tui.comm.home import CommHome
 
 KEY = "sess-1"
 MAIL = "New sot-comm mail for @h — run comm-poll.sh now, act on it, then end the turn."

@@ -5,8 +5,6 @@ stop="lock.settled")`, `receive()` returns `{"at": "lock.settled"}`, and the chi
 line or is killed. Tests wait for the child's replies with a deadline, and never sleep.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import select

@@ -1,7 +1,5 @@
 """A test machine with a real daemon, rows and plain terminals, observed through `list --json`."""
 
-from __future__ import annotations
-
 import base64
 import json
 import os

@@ -1,19 +1,13 @@
 """A comm home for mail tests: on the real disk, with a fake mount and machine id that are the same on every host."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 from sot_tui.base.clock import Clock, SystemClock
+from sot_tui.base.disk import Disk
 from sot_tui.base.process_proof import UNREADABLE_FIELD, SystemProcessInfo
 from sot_tui.comm import mounts
 from sot_tui.comm.home import CommHome
 from tests.support.fake_system import MountedDisk
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from sot_tui.base.disk import Disk
 
 TS = "2026-01-02T03:04:05Z"
 

@@ -5,22 +5,18 @@ client. Bytes are written directly to a pane's terminal, followed by a title cha
 them.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess
 import termios
 import time
-from typing import TYPE_CHECKING, Any, NamedTuple, Self
+from pathlib import Path
+from typing import Any, NamedTuple, Self
 
 from sot_tui.wake.cells import BLANK, COLORS, NAMED_COLORS, Cell
 from sot_tui.wake.terminal import TerminalEmulator
 from tests.support.polling import until
 from tests.support.programs import require_program
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 RESET_SEQUENCE = b"\x18\x1b\\\x1b[?1049l\x1bc\x1b[?1049h\x1b[?1049l\x1b[2J\x1b[H\x1b7"
 """Resets any terminal: ends an open control string, clears the main screen and moves the saved cursors home."""

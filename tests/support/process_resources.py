@@ -4,8 +4,6 @@ Their threads may end, their garbage may be collected and the interpreter may gr
 for the whole process would include all of that.
 """
 
-from __future__ import annotations
-
 import gc
 import os
 import tracemalloc

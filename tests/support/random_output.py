@@ -4,13 +4,8 @@ The basics (text, cursor moves, erasing) are included too. No generated piece le
 so pieces can be concatenated.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from random import Random
+from collections.abc import Callable
+from random import Random
 
 COLUMNS = 20
 LINES = 6

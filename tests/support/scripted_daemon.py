@@ -4,17 +4,13 @@ It answers the hello and then one request, repeating each op and id. A test can 
 reply, refuse, or stay silent. Everything received is recorded.
 """
 
-from __future__ import annotations
-
 import json
 import socket
 import threading
+from collections.abc import Callable
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, Self
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from pathlib import Path
+from pathlib import Path
+from typing import Any, Self
 
 MISMATCH = {
     "error": "protocol mismatch: backend 0.6.1 (protocol 2) vs frontend comm (protocol 3) — update the older side",

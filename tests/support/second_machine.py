@@ -4,8 +4,6 @@ The fake runs the remote command on this computer with the other machine's envir
 real ssh. Import the fixture `other_machines`, and call `other_machines.add("atlas")`.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import shlex

@@ -1,7 +1,5 @@
 """A made-up machine for tests of agents' states: real files, but a table of processes, a fake clock and no threads."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

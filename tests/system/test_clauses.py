@@ -1,7 +1,5 @@
 """The clause table's checker, on a small tree of its own: a gate that lets everything through would not be noticed."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 import sys

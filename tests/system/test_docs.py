@@ -1,7 +1,5 @@
 """Checks on the documentation: generated pages are current, and all links and paths exist."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

@@ -4,8 +4,6 @@ A verb is started by every hook of every session, so one careless import on the 
 are found by looking, so a new one is weighed from its first day.
 """
 
-from __future__ import annotations
-
 import ast
 import subprocess
 import sys

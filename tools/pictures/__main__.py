@@ -6,24 +6,19 @@ python -m tools.pictures --into DIR     write them into another folder
 python -m tools.pictures --text         print them as text, and write nothing
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import sys
+from collections.abc import Awaitable, Callable
 from functools import cache
 from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from tools.pictures import day_scenes, night_scenes, review_scenes
+from tools.pictures.day_data import SampleData
 from tools.pictures.driver import SIZE, DashboardDriver, open_dashboard
 from tools.pictures.evening_data import prepare_evening
 from tools.pictures.svg import Frame, draw_svg
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
-    from tools.pictures.day_data import SampleData
 
 PICTURES_FOLDER = Path(__file__).parents[2] / "docs" / "pictures"
 RECORDING = "tour"

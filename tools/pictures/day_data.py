@@ -1,15 +1,16 @@
 """The sample data of a working day: eight agents, their messages and a lock whose holder has died."""
 
-from __future__ import annotations
-
 import os
+from collections.abc import Mapping
+from contextlib import ExitStack
 from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from sot_tui.agents.report import BLOCKED, FILE, IDLE, WORKING, StatusReport
 from sot_tui.agents.sessions import claude_transcripts
 from sot_tui.agents.sessions.session import Session
 from sot_tui.agents.transcripts.summaries import codex_log, follower
+from sot_tui.agents.transcripts.summaries.summary import ConversationSummary
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.process_proof import SystemProcessInfo, build_record_for_this_process
 from sot_tui.comm import frames, inbox, registry
@@ -24,13 +25,6 @@ from tests.support.screens.fleets import NOW
 from tests.support.screens.scenes import Scene
 from tools.demo_records import RolloutWriter, TranscriptWriter
 from tools.pictures.terminals import create_terminals
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-    from contextlib import ExitStack
-
-    from sot_tui.agents.transcripts.summaries.summary import ConversationSummary
-
 
 HOST = "box"
 USER_ADDRESS = "operator-box"

@@ -1,18 +1,12 @@
 """Takes the dashboard to each picture of the working day."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from textual import events
 
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.screens.dialogs.recover import LockRecoveryDialog
 from sot_tui.screens.widgets.status_message import MESSAGE_SECS
-
-if TYPE_CHECKING:
-    from tools.pictures.driver import DashboardDriver
-    from tools.pictures.svg import Frame
+from tools.pictures.driver import DashboardDriver
+from tools.pictures.svg import Frame
 
 DRAFT = "Also say in the cart when a coupon has expired"
 

@@ -1,25 +1,30 @@
 """Opens the real dashboard on sample data, presses its keys and captures its screen."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shutil
 import tempfile
 import time
+from collections.abc import AsyncIterator, Callable
 from contextlib import ExitStack, asynccontextmanager
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, cast
+from typing import Any, cast
 from unittest.mock import patch
+
+from textual.pilot import Pilot
 
 from sot_tui.engine.client import (
     AcceptTask,
+    Command,
     LoadReview,
     PreviewMerges,
     ReadConversationPage,
     ReadDiff,
+    TerminalUnavailable,
+    TerminalViewer,
 )
 from sot_tui.engine.service import Engine
+from sot_tui.fleet.values.fleet import Fleet
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.terminals.view import TerminalView
 from sot_tui.screens.widgets.lines import LineList
@@ -28,15 +33,6 @@ from tests.support.screens.pilot import render_screen_lines
 from tools.pictures.day_data import HOST, USER_ADDRESS, SampleData
 from tools.pictures.svg import Frame
 from tools.pictures.terminals import SimulatedTerminal
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable
-
-    from textual.pilot import Pilot
-
-    from sot_tui.engine.client import Command, TerminalUnavailable, TerminalViewer
-    from sot_tui.fleet.values.fleet import Fleet
-
 
 SIZE = (120, 30)
 """Columns and lines: the narrowest window with the terminal beside the list."""

@@ -3,14 +3,11 @@
 The engine plans that list and runs the project's check, as it does for a user.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import sys
 from contextlib import chdir
 from pathlib import Path
-from typing import TYPE_CHECKING
 from unittest.mock import patch
 
 from sot_tui.agents.permission_modes import USUAL
@@ -20,9 +17,7 @@ from sot_tui.git.working_copy import approval
 from sot_tui.spawn import start_defaults
 from tests.support.screens.night import Night
 from tools.demo_night import CHECK, FILES, PROJECT, TASKS
-
-if TYPE_CHECKING:
-    from tools.pictures.day_data import SampleData
+from tools.pictures.day_data import SampleData
 
 LIST_FILE = "TODO.md"
 

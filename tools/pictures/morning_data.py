@@ -1,9 +1,7 @@
 """The morning after the demo's night, as an engine would report it to a dashboard."""
 
-from __future__ import annotations
-
 import difflib
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from sot_tui.agents.transcripts.summaries.endings import is_question
 from sot_tui.engine.client import (
@@ -27,11 +25,8 @@ from sot_tui.git.reviews.values import FileDiff, ReviewDiff, ReviewedVersion
 from sot_tui.git.status import ChangedFile, sum_changed_files_and_lines
 from tests.support.screens.fleets import NOW
 from tests.support.screens.night import Night, find_folder
-from tools.demo_night import CHECK, FILES, PROJECT, TASKS
+from tools.demo_night import CHECK, FILES, PROJECT, TASKS, NightTask
 from tools.pictures.day_data import HOST, SampleData, SampleMessage
-
-if TYPE_CHECKING:
-    from tools.demo_night import NightTask
 
 TASK_BY_NAME = dict(zip(("prices", "vat", "coupons", "receipt", "delivery"), TASKS, strict=True))
 FAILING_TASK = "vat"

@@ -1,10 +1,7 @@
 """Takes the dashboard to each picture of a night: the evening's plan, the morning's round and the landing."""
 
-from __future__ import annotations
-
 import os
 import time
-from typing import TYPE_CHECKING
 
 from sot_tui.engine.client import (
     ConfirmedMergeRequest,
@@ -20,12 +17,10 @@ from tests.support.screens.merge_scene import FAILING, PROMPT
 from tests.support.screens.night import TASKS, Night
 from tools.pictures.day_data import AGENT_TURNS, SampleData
 from tools.pictures.day_scenes import show_agent_list
+from tools.pictures.driver import DashboardDriver
 from tools.pictures.evening_data import LIST_FILE
 from tools.pictures.morning_data import DemoMorning, deliver_night_message
-
-if TYPE_CHECKING:
-    from tools.pictures.driver import DashboardDriver
-    from tools.pictures.svg import Frame
+from tools.pictures.svg import Frame
 
 
 async def show_plan(driver: DashboardDriver) -> None:

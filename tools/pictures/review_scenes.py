@@ -1,8 +1,6 @@
 """The review with which the recording opens. It is the demo's, beside a few agents that do not need the user."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Sequence
 
 from sot_tui.client import replying
 from sot_tui.comm import questions
@@ -10,12 +8,8 @@ from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from tools import demo_review
 from tools.pictures import terminals
 from tools.pictures.day_data import AGENT_TURNS, HOST, USER_ADDRESS, SampleData, SampleMessage, SampleTurn
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from tools.pictures.driver import DashboardDriver
-    from tools.pictures.svg import Frame
+from tools.pictures.driver import DashboardDriver
+from tools.pictures.svg import Frame
 
 AUTHOR = f"{demo_review.PROJECT}-wt-{demo_review.WORKTREE}"
 REVIEWER = demo_review.PROJECT

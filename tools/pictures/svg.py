@@ -4,22 +4,17 @@ GitHub shows an SVG as an image, so it may have no script and load no font. Wher
 has asked for less motion, the first screen stays.
 """
 
-from __future__ import annotations
-
 import re
+from collections.abc import Iterator, Sequence
 from itertools import accumulate, groupby
 from statistics import mode
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 from xml.sax.saxutils import escape
 
 from rich.cells import cell_len
 from rich.segment import Segment
 from rich.style import Style
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
-
-    from textual.strip import Strip
+from textual.strip import Strip
 
 CELL_WIDTH = 12
 LINE_HEIGHT = 24

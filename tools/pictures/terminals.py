@@ -1,19 +1,13 @@
 """Simulated terminals that look like Claude Code's and Codex's. They redraw when resized, and echo what is typed."""
 
-from __future__ import annotations
-
 import textwrap
-from typing import TYPE_CHECKING
+from collections.abc import Iterable, Sequence
 
+from sot_tui.engine.client import KeyPress
 from sot_tui.identity.announced_mail import NOTICE
 from sot_tui.wake.prompt import WAKE_LINE
 from tests.support.screens.fake_viewer import FakeViewer
 from tools import demo_review
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
-
-    from sot_tui.engine.client import KeyPress
 
 _BOLD = "1"
 _GREY = "38;2;153;153;153"

@@ -1,27 +1,28 @@
 """The adapter of Claude Code."""
 
-# ruff: noqa: PLC0415  (hooks load this module, so a capability imports its own code)
-
-from __future__ import annotations
-
 import json
 import os
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any
 
 from sot_tui.agents import claude
 from sot_tui.agents.adapters.interface import AgentAdapter, ToolCaller
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping, Sequence
-    from typing import Any
-
-    from sot_tui.agents.carried_rules import ProjectCopies
-    from sot_tui.agents.definition import Argv
-    from sot_tui.agents.project_rules import AgentInProject
-    from sot_tui.agents.report import StatusReport
-    from sot_tui.agents.sandboxes.interface import AgentSandbox
-    from sot_tui.agents.sessions.session import CachedFileReader
-    from sot_tui.agents.transcripts.events import TranscriptFormat
+lazy from sot_tui.agents import carried_rules
+lazy from sot_tui.agents.adapters import permissions
+lazy from sot_tui.agents.carried_rules import ProjectCopies
+lazy from sot_tui.agents.channels import claude_choices
+lazy from sot_tui.agents.definition import Argv
+lazy from sot_tui.agents.project_rules import AgentInProject
+lazy from sot_tui.agents.report import StatusReport
+lazy from sot_tui.agents.sandboxes.claude import ClaudeSandbox
+lazy from sot_tui.agents.sandboxes.interface import AgentSandbox
+lazy from sot_tui.agents.sessions import claude_files
+lazy from sot_tui.agents.sessions.session import CachedFileReader
+lazy from sot_tui.agents.talk import claude_rules
+lazy from sot_tui.agents.talk.tools import SERVER
+lazy from sot_tui.agents.transcripts import claude_records
+lazy from sot_tui.agents.transcripts.claude_records import FORMAT
+lazy from sot_tui.agents.transcripts.events import TranscriptFormat
 
 _MANAGED_SERVERS = "managed-mcp.json"
 """With this file of an administrator's, Claude Code exits if its command line names a server."""
@@ -33,58 +34,36 @@ class ClaudeAdapter(AgentAdapter):
     editing_mode = "accept edits"
 
     def load_transcript_format(self) -> TranscriptFormat:
-        from sot_tui.agents.transcripts.claude_records import FORMAT
-
         return FORMAT
 
     def read_status(self, files: CachedFileReader, folder: str, pid: int) -> StatusReport:
-        from sot_tui.agents.sessions import claude_files
-
         return claude_files.read_session_status(files, folder, pid)
 
     def has_subagent_call_finished(self, files: CachedFileReader, event: Mapping[str, Any], since: float) -> bool:
-        from sot_tui.agents.transcripts import claude_records
-
         return claude_records.has_requested_tool_call_finished(files, event, since)
 
     def is_dialog_complete(self, labels: Sequence[str]) -> bool:
-        from sot_tui.agents.channels import claude_choices
-
         return claude_choices.is_last_option_refusal(labels)
 
     def trusts_folder(self, environ: Mapping[str, str], project: str) -> bool | None:
-        from sot_tui.agents.adapters import permissions
-
         return permissions.does_claude_trust(environ, project)
 
     def lacks_login(self, environ: Mapping[str, str], project: str) -> bool:
-        from sot_tui.agents.adapters import permissions
-
         return permissions.lacks_claude_login(environ, project)
 
     def find_first_question(self, environ: Mapping[str, str], project: str) -> str:
-        from sot_tui.agents.adapters import permissions
-
         return permissions.find_claude_first_question(environ, project)
 
     def carry_deny_rules(self, setup: Argv, agent: AgentInProject, find_copies: Callable[[], ProjectCopies]) -> Argv:
-        from sot_tui.agents import carried_rules
-
         return carried_rules.add_claude_rules(setup, agent, find_copies)
 
     def describe_stops(self, environ: Mapping[str, str], project: str, arguments: Sequence[str]) -> str | None:
-        from sot_tui.agents.adapters import permissions
-
         return permissions.describe_claude_stops(environ, project, arguments)
 
     def is_guarded(self, environ: Mapping[str, str], project: str, arguments: Sequence[str]) -> bool | None:
-        from sot_tui.agents.adapters import permissions
-
         return permissions.is_claude_guarded(environ, project, arguments)
 
     def build_tool_arguments(self, environ: Mapping[str, str], folder: str, server: Argv) -> Argv:  # noqa: ARG002
-        from sot_tui.agents.talk.tools import SERVER
-
         admin_folders = map(os.path.dirname, claude.TABLE.managed_settings)
         if any(os.path.lexists(f"{admin_folder}/{_MANAGED_SERVERS}") for admin_folder in admin_folders):
             return ()
@@ -94,21 +73,13 @@ class ClaudeAdapter(AgentAdapter):
 
     def identify_caller(self, meta: object, pid: int, environ: Mapping[str, str]) -> ToolCaller:  # noqa: ARG002
         """A call does not tell a sub-agent from its parent, so a hook refuses those (`hooks/subagent.py`)."""
-        from sot_tui.agents.sessions import claude_files
-
         return ToolCaller(claude_files.read_conversation_id(claude.TABLE.config_folder(environ), pid))
 
     def forbids_command(self, environ: Mapping[str, str], arguments: Sequence[str], commands: Sequence[Argv]) -> bool:
-        from sot_tui.agents.talk import claude_rules
-
         return claude_rules.forbids_command(environ, arguments, commands)
 
     def forbids_tool(self, environ: Mapping[str, str], arguments: Sequence[str], tool: str) -> bool:
-        from sot_tui.agents.talk import claude_rules
-
         return claude_rules.forbids_tool(environ, arguments, tool)
 
     def load_sandbox(self) -> AgentSandbox:
-        from sot_tui.agents.sandboxes.claude import ClaudeSandbox
-
         return ClaudeSandbox()

@@ -1,9 +1,8 @@
 """Adds a briefing to Codex's developer instructions. The option replaces the user's own, so it repeats them."""
 
-from __future__ import annotations
-
 import json
 import os
+from collections.abc import Iterable, Mapping, Sequence
 from glob import glob
 
 from sot_tui.agents import arguments, codex
@@ -12,10 +11,6 @@ from sot_tui.agents.sessions.linked_worktrees import find_repository
 from sot_tui.agents.sessions.session import get_nested_value
 from sot_tui.base import config
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping, Sequence
 
 _KEY = "developer_instructions"
 

@@ -2,24 +2,19 @@
 
 # ruff: noqa: ARG002  (the defaults ignore their arguments)
 
-from __future__ import annotations
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any, NamedTuple
 
-from sot_tui.agents.report import NO_REPORT
+from sot_tui.agents.report import NO_REPORT, StatusReport
 from sot_tui.base.disk import Disk
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping, Sequence
-    from typing import Any
-
-    from sot_tui.agents.carried_rules import ProjectCopies
-    from sot_tui.agents.chosen_model import ModelChoice
-    from sot_tui.agents.definition import AgentDefinition, Argv
-    from sot_tui.agents.project_rules import AgentInProject
-    from sot_tui.agents.report import StatusReport
-    from sot_tui.agents.sandboxes.interface import AgentSandbox
-    from sot_tui.agents.sessions.session import AsyncQuestion, CachedFileReader, Session
-    from sot_tui.agents.transcripts.events import TranscriptFormat
+lazy from sot_tui.agents.carried_rules import ProjectCopies
+lazy from sot_tui.agents.chosen_model import ModelChoice
+lazy from sot_tui.agents.definition import AgentDefinition, Argv
+lazy from sot_tui.agents.permission_modes import read_shown_permission_mode
+lazy from sot_tui.agents.project_rules import AgentInProject
+lazy from sot_tui.agents.sandboxes.interface import AgentSandbox
+lazy from sot_tui.agents.sessions.session import AsyncQuestion, CachedFileReader, Session
+lazy from sot_tui.agents.transcripts.events import TranscriptFormat
 
 
 class ProposedPlan(NamedTuple):
@@ -159,8 +154,6 @@ class AgentAdapter:
 
     def read_rights(self, run: AgentRun, environ: Mapping[str, str]) -> AgentRights | None:
         """Return what the agent may do now, or None if that is unknown. By default, its screen has to show its mode."""
-        from sot_tui.agents.permission_modes import read_shown_permission_mode  # noqa: PLC0415  (few hooks need it)
-
         if not run.row_folder or not (run.started_at or run.is_resting):
             return None
         # The stored mode may be that of an earlier start, with other arguments.

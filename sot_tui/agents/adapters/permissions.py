@@ -1,24 +1,19 @@
 """Reads what an agent would ask the user: a login, trust, first questions, and permissions. It never writes."""
 
-from __future__ import annotations
-
 import json
 import os
 import re
 import sys
+from collections.abc import Mapping, Sequence
 from glob import glob
 
 from sot_tui.agents import arguments, claude, codex, gemini
 from sot_tui.agents.sessions.session import get_nested_text, get_nested_value
 from sot_tui.base import config, paths
 from sot_tui.base.disk import Disk
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
-
-    from sot_tui.agents.definition import AgentDefinition
+lazy from sot_tui.agents.definition import AgentDefinition
+lazy from sot_tui.agents.sessions.codex_settings import ThreadMode
 
 _MAX_BYTES = 1 << 26
 _CLAUDE_STOPS = {
@@ -231,8 +226,6 @@ def _find_codex_approval_policy(environ: Mapping[str, str], folder: str, argv: S
 
 
 def is_codex_guarded(environ: Mapping[str, str], folder: str, argv: Sequence[str]) -> bool:
-    from sot_tui.agents.sessions.codex_settings import ThreadMode  # noqa: PLC0415  (few hooks need it)
-
     table = codex.TABLE
     if arguments.has_option_or_subcommand(table, argv, _CODEX_UNCHECKED):
         return False

@@ -1,17 +1,12 @@
 """What sot-tui asks of an agent that runs its conversations in a server."""
 
-from __future__ import annotations
-
 import re
+from collections.abc import Sequence
+from typing import NamedTuple, Protocol
 
 from sot_tui.agents.prompts.syntax import begins_with_literal_slash
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple, Protocol
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.agents.channels.request_form import ReplyToAgentRequest, RequestForm
-    from sot_tui.agents.sessions.session import Session
+lazy from sot_tui.agents.channels.request_form import ReplyToAgentRequest, RequestForm
+lazy from sot_tui.agents.sessions.session import Session
 
 
 class ServerRequest(NamedTuple):

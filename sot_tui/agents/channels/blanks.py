@@ -6,17 +6,12 @@ request cannot imitate a mark, because the marks' characters are shown as codes 
 For example, `"\tmake" + " " * 90 + "deploy "` is shown as `⇥   make⟦90 spaces⟧deploy␣`.
 """
 
-from __future__ import annotations
-
 import re
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import groupby
 
 from sot_tui.agents.channels.request_form import VALUE_BAR
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.plurals import pluralize
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Sequence
 
 TAB_MARK = "⇥"
 SPACE_MARK = "␣"

@@ -5,10 +5,10 @@ and predicted otherwise. The dialog has several variants, so a predicted option 
 "Yes" in all of them.
 """
 
-from __future__ import annotations
-
 import os
 import re
+from collections.abc import Mapping, Sequence
+from typing import Any, NamedTuple
 
 from sot_tui.agents.channels.effects import (
     ALLOW_LASTING,
@@ -19,11 +19,6 @@ from sot_tui.agents.channels.effects import (
 )
 from sot_tui.agents.channels.request_form import NO, YES, PermissionDialogContext, list_or_empty, string_or_empty
 from sot_tui.agents.sessions.session import get_nested_value
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
-    from typing import Any
 
 PLAN_TOOL = "ExitPlanMode"
 EDIT_TOOLS = frozenset({"Edit", "MultiEdit", "Write", "NotebookEdit"})

@@ -3,19 +3,14 @@
 Claude Code gets the note from its prompt hook, and Codex from the server of its terminal. The others are not told.
 """
 
-from __future__ import annotations
-
+from collections.abc import Iterable, Mapping
 from contextlib import suppress
 
 from sot_tui.agents.channels import mail_signals
 from sot_tui.base import paths
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
-
-    from sot_tui.agents.sessions.session import Session
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.agents.sessions.codex_server import CodexClient
+lazy from sot_tui.agents.sessions.session import BY_SERVER, Session
+lazy from sot_tui.comm.home import CommHome
 
 FLAG = "committed"
 """The session's flag that makes the hook of its next prompt add the note."""
@@ -28,9 +23,6 @@ TEXT = (
 
 def send_commit_notes(home: CommHome, environ: Mapping[str, str], sessions: Iterable[Session]) -> None:
     """A note that cannot be delivered is dropped. It blocks."""
-    from sot_tui.agents.sessions.codex_server import CodexClient  # noqa: PLC0415  (hooks load this module)
-    from sot_tui.agents.sessions.session import BY_SERVER  # noqa: PLC0415  (as above)
-
     for session in sessions:
         if session.channel != BY_SERVER:
             mail_signals.get_mail_signal_file(home, environ, session.id).create_flag_file(FLAG)

@@ -3,12 +3,7 @@
 The text in them keeps its indentation, and a `│` is dropped only where it closes a box.
 """
 
-from __future__ import annotations
-
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
+from collections.abc import Iterable
 
 _FRAME = "─╌╭╮╰╯"
 

@@ -1,14 +1,8 @@
 """Builds unified diffs for edit requests, in bounded time for any input. No I/O."""
 
-from __future__ import annotations
-
 import json
+from collections.abc import Iterator, Sequence
 from difflib import SequenceMatcher
-
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
 
 NO_FILE = "/dev/null"
 _CONTEXT = 3

@@ -3,8 +3,6 @@
 The dashboard and the phone interface share this module, so that both treat the same answers as risky.
 """
 
-from __future__ import annotations
-
 import re
 
 ALLOW_ONCE = "allow"

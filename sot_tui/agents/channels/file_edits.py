@@ -1,23 +1,16 @@
 """Previews the change that a Claude Code editing tool would make to a file's current contents."""
 
-from __future__ import annotations
-
 import errno
 import json
 import os
+from collections.abc import Mapping
 from hashlib import sha256
+from typing import Any, NamedTuple
 
 from sot_tui.agents.channels import diffs
 from sot_tui.agents.channels.request_form import list_or_empty, string_or_empty
 from sot_tui.agents.sessions.session import get_nested_value
-from sot_tui.base.disk import NotRegularFileError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-    from typing import Any
-
-    from sot_tui.base.disk import Disk
+from sot_tui.base.disk import Disk, NotRegularFileError
 
 MAX_BYTES = 2 << 20
 DIFFED_FIELDS = frozenset({"content", "old_string", "new_string", "edits", "new_source"})

@@ -11,7 +11,8 @@ becomes the form "approve Bash: make test", with the options Yes and No. For Yes
     {"hookSpecificOutput": {"hookEventName": "PermissionRequest", "decision": {"behavior": "allow"}}}
 """
 
-from __future__ import annotations
+from collections.abc import Mapping, Sequence
+from typing import Any
 
 from sot_tui.agents import claude, copilot
 from sot_tui.agents.channels import claude_choices, file_edits, request_form
@@ -22,6 +23,7 @@ from sot_tui.agents.channels.claude_choices import (
     PermissionChoice,
 )
 from sot_tui.agents.channels.effects import ALLOW_ONCE, DENY
+from sot_tui.agents.channels.file_edits import FileSnapshot
 from sot_tui.agents.channels.request_form import (
     NO,
     QUESTION,
@@ -35,13 +37,6 @@ from sot_tui.agents.channels.request_form import (
     string_or_empty,
 )
 from sot_tui.agents.sessions.session import get_nested_value
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
-    from typing import Any
-
-    from sot_tui.agents.channels.file_edits import FileSnapshot
 
 MCP_FORM_EVENT = "Elicitation"
 

@@ -5,19 +5,14 @@ file when it asks the agent to watch it. So if the file exists, the session can 
 per-session flags in the same folder, as empty files.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Collection, Mapping
 from contextlib import suppress
+from typing import NamedTuple
 
 from sot_tui.agents.conversations import is_valid_conversation_id
 from sot_tui.base import paths
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Mapping
-
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 TURN = "turn"
 """Flags an unfinished turn. No hook runs on Esc, so the flag then stays until the next turn ends."""

@@ -1,18 +1,12 @@
 """Keeps the last error that each session's plugin got from its agent, in `tui/plugin-errors.json`, for `doctor`."""
 
-from __future__ import annotations
-
+from collections.abc import Mapping
 from contextlib import suppress
 
 from sot_tui.agents.sessions.session import get_nested_text, parse_json_object
 from sot_tui.base import paths
 from sot_tui.base.json_file import JsonFile
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 _KEPT_SESSIONS = 100
 

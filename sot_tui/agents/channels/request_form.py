@@ -3,17 +3,12 @@
 A form omits nothing: unknown fields are shown like any other. No I/O; all text is untrusted.
 """
 
-from __future__ import annotations
-
 import json
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any, NamedTuple
 
 from sot_tui.agents.channels.effects import CHOICE, classify_option_effect_by_label
 from sot_tui.agents.sessions.session import get_nested_value
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping, Sequence
-    from typing import Any
 
 PERMISSION = "permission"
 QUESTION = "question"

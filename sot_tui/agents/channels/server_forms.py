@@ -10,9 +10,9 @@ For example, `item/commandExecution/requestApproval` with the parameters
 becomes the form "approve: make test". Its options send the decisions `accept`, `cancel` and, added by us, `decline`.
 """
 
-from __future__ import annotations
-
 import shlex
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any, NamedTuple
 
 from sot_tui.agents.channels import diffs, request_form
 from sot_tui.agents.channels.effects import ALLOW_LASTING, ALLOW_ONCE, DENY
@@ -28,11 +28,6 @@ from sot_tui.agents.channels.request_form import (
 )
 from sot_tui.agents.sessions.session import get_nested_value
 from sot_tui.agents.transcripts.summaries import wording
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping, Sequence
-    from typing import Any
 
 COMMAND = "item/commandExecution/requestApproval"
 EDIT = "item/fileChange/requestApproval"

@@ -3,25 +3,20 @@
 `codex fork` refuses to fork into another folder. The server does not, and keeps the conversation's permissions.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import signal
 import threading
+from collections.abc import Mapping
 from contextlib import suppress
-from typing import TYPE_CHECKING
+from typing import Any
+lazy import subprocess
+lazy from subprocess import Popen
 
 from sot_tui.agents import codex, conversations
 from sot_tui.agents.installed import AgentUnavailable
 from sot_tui.agents.sessions.session import get_nested_text, parse_json_object
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-    from subprocess import Popen
-    from typing import Any
-
-    from sot_tui.agents.definition import Argv
+lazy from sot_tui.agents.definition import Argv
 
 FORK_SECS = 60.0
 
@@ -31,8 +26,6 @@ def fork_thread(argv: Argv, environ: Mapping[str, str], folder: str, thread: str
 
     Raises AgentUnavailable and OSError.
     """
-    import subprocess  # noqa: PLC0415  (slow to import)
-
     command = (argv[0], codex.SERVER.command, *codex.SERVER.extract_settings(argv[1:]))
     pipe = subprocess.PIPE
     server = subprocess.Popen(

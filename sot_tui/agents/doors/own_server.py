@@ -8,23 +8,19 @@ kills the server when the pipe closes. If the server crashes, the client is kill
 to reconnect forever. If the server ends or hangs before it listens, the agent runs without one.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import socket
 import sys
 import time
+lazy import subprocess
+lazy from subprocess import Popen
 
 from sot_tui.agents import catalog, codex
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.doors import server_companion
 from sot_tui.agents.talk import trusted_program
 from sot_tui.base import processes
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from subprocess import Popen
 
 START_SECS = 30.0
 """How long the server may rest without listening. Time in which the machine holds it up does not count."""
@@ -47,8 +43,6 @@ def build_private_server_argv_prefix(agent: str, path: str) -> tuple[str, ...]:
 
 def main(agent: str, path: str, program: str, *arguments: str) -> None:
     """Start the server, then replace this process with the agent's client. Never returns."""
-    import subprocess  # noqa: PLC0415  (callers of `build_private_server_argv_prefix` do not need it)
-
     table = catalog.BUILT_IN[agent]
     deadline = time.monotonic() + SHUTDOWN_SECS
     while _is_socket_listening(path) and time.monotonic() < deadline:  # the server of the row's previous run

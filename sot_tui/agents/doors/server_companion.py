@@ -9,14 +9,14 @@ launcher closes the copy that Codex's terminal client holds. So the helper holds
 Usage: `python -m sot_tui.agents.doors.server_companion SOCKET PARENT`, where PARENT is the client's pid.
 """
 
-from __future__ import annotations
-
 import os
 import select
 import sys
 import threading
 import time
 from contextlib import suppress
+from typing import Any
+lazy import subprocess
 
 from sot_tui.agents import codex, start_options
 from sot_tui.agents.channels.request_form import list_or_empty
@@ -27,10 +27,6 @@ from sot_tui.agents.sessions.session import get_nested_text, get_nested_value
 from sot_tui.agents.sessions.websocket import WebSocket
 from sot_tui.agents.talk import trusted_program
 from sot_tui.base.clock import SystemClock
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from typing import Any
 
 _YEAR_SECS = 365 * 86400.0
 _REFUSALS: dict[str, dict[str, object]] = {
@@ -46,8 +42,6 @@ def start_codex_server_helper(socket: str, pipe: int) -> None:
     The server is killed when the descriptor `pipe` closes. The new process inherits it, and keeps it open until the
     calling process exits.
     """
-    import subprocess  # noqa: PLC0415  (the helper process does not need it)
-
     argv = (*trusted_program.ISOLATED_PYTHON, "-m", __name__, socket, str(os.getpid()))
     devnull = subprocess.DEVNULL
     subprocess.Popen(argv, stdin=devnull, stdout=devnull, stderr=devnull, start_new_session=True, pass_fds=[pipe])

@@ -5,25 +5,20 @@ that handles the prompt has its own copy. A copy never changes. Beside it, an em
 each agent that got it.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import re
 from binascii import a2b_base64, b2a_base64
+from collections.abc import Collection, Mapping
 from contextlib import suppress
+from typing import NamedTuple, NoReturn
+lazy import hashlib
 
 from sot_tui.agents.prompts.syntax import FILE, IMAGE, Attachment, format_mention, list_attachments
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.task_text import ATTACHMENT_TAG
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Mapping
-    from typing import NoReturn
-
-    from sot_tui.base.disk import Disk
+lazy from sot_tui.base.disk import Disk
 
 ATTACHMENT_BYTES = 10 << 20
 ATTACHMENTS_LIMIT = 20
@@ -247,6 +242,4 @@ def _refuse_size(name: str) -> NoReturn:
 
 
 def _compute_digest(data: bytes) -> str:
-    import hashlib  # noqa: PLC0415  (slow to import)
-
     return hashlib.sha256(data).hexdigest()[:12]

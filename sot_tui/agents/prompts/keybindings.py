@@ -1,14 +1,8 @@
 """Reads Claude Code's `keybindings.json`, to learn whether Enter would submit a typed prompt."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from sot_tui.agents.channels.request_form import list_or_empty
 from sot_tui.agents.sessions.session import get_nested_value, parse_json_object
-
-if TYPE_CHECKING:
-    from sot_tui.base.disk import Disk
+lazy from sot_tui.base.disk import Disk
 
 _SIZE_LIMIT = 1 << 20
 _INPUT_BOX_CONTEXTS = ("Chat", "Global")

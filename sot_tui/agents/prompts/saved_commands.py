@@ -1,21 +1,15 @@
 """Lists an agent's commands and skills from its folders, for an agent that cannot be asked."""
 
-from __future__ import annotations
-
 import glob
 import os
 import re
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from itertools import islice
+from typing import NamedTuple
 
 from sot_tui.agents import claude, codex
-from sot_tui.base.disk import read_first_bytes
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
-
-    from sot_tui.base.disk import Disk
+from sot_tui.base.disk import Disk, read_first_bytes
 
 _FILES_LIMIT = 500
 _HEAD_BYTES = 4096

@@ -3,11 +3,9 @@
 An attachment is a tag such as `[Image shot.png 3fa9c2d1e0b4]`, so whatever stores the text also keeps its attachments.
 """
 
-from __future__ import annotations
-
 import re
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.base.task_text import ATTACHMENT_TAG
 
 IMAGE = "Image"

@@ -1,15 +1,10 @@
 """Detects version-dependent options of an agent's program from its `--help` output."""
 
-from __future__ import annotations
-
 import os
+from collections.abc import Mapping
 from functools import lru_cache
 
 from sot_tui.base import runner
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
 
 HELP_SECS = 15.0
 

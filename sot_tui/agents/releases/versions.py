@@ -1,19 +1,13 @@
 """The agents' versions: those that sot-tui was tested with, and those that are installed."""
 
-from __future__ import annotations
-
 import os
 import re
+from collections.abc import Mapping
 from functools import lru_cache
 
 from sot_tui.agents.installed import find_installed_program
 from sot_tui.base import runner
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.agents.definition import AgentDefinition
+lazy from sot_tui.agents.definition import AgentDefinition
 
 TESTED = {
     "claude": "2.1.361",

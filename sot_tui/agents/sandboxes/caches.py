@@ -4,17 +4,13 @@ The set-up downloads into that cache. Whatever it has not downloaded is then len
 that can only be read. So a check still finds the user's crates or browsers in a project whose set-up fetches none.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from glob import glob
+from typing import NamedTuple
 
 from sot_tui.base import paths
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
 
 
 class _Store(NamedTuple):

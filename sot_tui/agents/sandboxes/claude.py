@@ -4,31 +4,24 @@ The sandbox confines only shell commands. So the agent also runs in the permissi
 other tool call that would need the user's approval.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re
 import shlex
 import stat
 import sys
+from collections.abc import Mapping
 from glob import glob
 
 from sot_tui.agents import claude
 from sot_tui.agents.sandboxes.caches import build_cache_variables
 from sot_tui.agents.sandboxes.git_guard import GitGuard
-from sot_tui.agents.sandboxes.interface import AgentSandbox, run_trial
+from sot_tui.agents.sandboxes.interface import AgentSandbox, SandboxPlace, run_trial
 from sot_tui.agents.sessions.session import get_nested_text, get_nested_value
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.process_backends import procfs
 from sot_tui.base.text import sanitize_line
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.agents.definition import Argv
-    from sot_tui.agents.sandboxes.interface import SandboxPlace
+lazy from sot_tui.agents.definition import Argv
 
 _SANDBOX = {
     "enabled": True,

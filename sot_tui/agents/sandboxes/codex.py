@@ -4,25 +4,19 @@ Codex asks for approval before it runs a command outside the sandbox. `doors/ser
 user.
 """
 
-from __future__ import annotations
-
 import json
 import os
+from collections.abc import Mapping
+lazy from tempfile import TemporaryDirectory
 
 from sot_tui.agents import codex
 from sot_tui.agents.adapters import permissions
 from sot_tui.agents.sandboxes.caches import build_cache_variables
 from sot_tui.agents.sandboxes.git_guard import GitGuard
-from sot_tui.agents.sandboxes.interface import AgentSandbox, run_trial
+from sot_tui.agents.sandboxes.interface import AgentSandbox, SandboxPlace, run_trial
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.agents.definition import Argv
-    from sot_tui.agents.sandboxes.interface import SandboxPlace
+lazy from sot_tui.agents.definition import Argv
 
 _SECTION = "sandbox_workspace_write"
 """The section of Codex's settings that configures the sandbox."""
@@ -65,8 +59,6 @@ class CodexSandbox(AgentSandbox):
             GitGuard(place).write_files(environ)
 
     def try_out(self, program: str, environ: Mapping[str, str], project: str) -> None:
-        from tempfile import TemporaryDirectory  # noqa: PLC0415  (the server's helper does not need it)
-
         profile = permissions.read_codex_permission_profile(environ, project)
         if profile and not profile.startswith(":"):  # a built-in profile denies no file
             raise RefusedError("it would replace your own permission profile")

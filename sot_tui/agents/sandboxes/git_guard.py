@@ -5,21 +5,16 @@ read. So the task's commands get a launcher named `git`, a hook, and settings th
 They lie beside the task's cache, where the agent cannot write.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shlex
+from collections.abc import Mapping
 from contextlib import suppress
+lazy import shutil
 
 from sot_tui.agents.talk import trusted_program
 from sot_tui.base import runner
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.agents.sandboxes.interface import SandboxPlace
+lazy from sot_tui.agents.sandboxes.interface import SandboxPlace
 
 _HOOKS = (
     "applypatch-msg", "pre-applypatch", "post-applypatch", "pre-commit", "pre-merge-commit", "prepare-commit-msg",
@@ -66,8 +61,6 @@ class GitGuard:
 
     def write_files(self, environ: Mapping[str, str]) -> None:
         """Raises OSError."""
-        import shutil  # noqa: PLC0415  (slow to import)
-
         with suppress(FileNotFoundError):
             shutil.rmtree(self._folder)
         os.makedirs(self.programs)

@@ -5,20 +5,15 @@ survives a restart and a change of release. Each start adds the arguments that d
 may give access to the control socket or the message folder.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Mapping, Sequence
+from typing import NamedTuple
 
 from sot_tui.agents import arguments
 from sot_tui.base import runner
 from sot_tui.base.errors import RefusedError, describe_error
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
-
-    from sot_tui.agents.definition import AgentDefinition, Argv
+lazy from sot_tui.agents.definition import AgentDefinition, Argv
 
 SANDBOX_VARIABLE = "SOT_TUI_SANDBOX"
 """Set for an agent that runs in its sandbox, so that nobody is asked on its behalf."""

@@ -14,15 +14,15 @@ is a `BLOCKED` session in `/srv/shop`, for as long as process 4242 runs. If `mak
 transcript, the report reads "approve: make test".
 """
 
-from __future__ import annotations
-
 import json
 import re
 import sys
 import time
 from collections import Counter
+from collections.abc import Iterator
 from functools import cache, partial
 from itertools import islice
+from typing import Any, NamedTuple
 
 from sot_tui.agents import claude, conversations, limit_messages
 from sot_tui.agents.report import BLOCKED, ERROR, FILE, IDLE, WORKING, BackgroundTask, StatusReport
@@ -49,17 +49,10 @@ from sot_tui.agents.sessions.usage import (
 from sot_tui.agents.transcripts.summaries import wording
 from sot_tui.base import processes
 from sot_tui.base.disk import Disk
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.base.process_proof import UNREADABLE_FIELD
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from typing import Any
-
-    from sot_tui.agents.sessions.claude_transcripts import ClaudeTranscriptReader
-    from sot_tui.agents.transcripts.summaries.summary import ConversationSummary
-    from sot_tui.base.clock import Clock
-    from sot_tui.base.process_proof import ProcessInfoProvider
+from sot_tui.base.process_proof import UNREADABLE_FIELD, ProcessInfoProvider
+lazy from sot_tui.agents.sessions.claude_transcripts import ClaudeTranscriptReader
+lazy from sot_tui.agents.transcripts.summaries.summary import ConversationSummary
+lazy from sot_tui.base.clock import Clock
 
 FOLDER = "sessions"
 

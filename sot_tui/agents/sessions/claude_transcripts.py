@@ -16,15 +16,20 @@ A session in `/srv/shop` writes `projects/-srv-shop/<id>.jsonl`. Four records, w
 They start a turn, open the call `make test`, close it, and end the turn as `DONE` with the answer "All pass."
 """
 
-from __future__ import annotations
-
 import os
 import re
 from contextlib import suppress
+from typing import Any, NamedTuple
 
 from sot_tui.agents import claude, conversations
 from sot_tui.agents.channels.request_form import list_or_empty
-from sot_tui.agents.sessions.session import get_nested_text, get_nested_value, parse_timestamp
+from sot_tui.agents.sessions.session import (
+    CachedFileReader,
+    Session,
+    get_nested_text,
+    get_nested_value,
+    parse_timestamp,
+)
 from sot_tui.agents.transcripts import events, senders
 from sot_tui.agents.transcripts.summaries.summary import (
     ConversationSummary,
@@ -32,13 +37,7 @@ from sot_tui.agents.transcripts.summaries.summary import (
     WakeUp,
     parse_record_timestamp,
 )
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from typing import Any
-
-    from sot_tui.agents.sessions.session import CachedFileReader, Session
-    from sot_tui.agents.transcripts.summaries.follower import TranscriptFollower
+lazy from sot_tui.agents.transcripts.summaries.follower import TranscriptFollower
 
 _LONGEST_PROJECT = 200
 """Claude Code shortens a longer folder name and adds a hash."""

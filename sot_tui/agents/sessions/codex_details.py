@@ -1,15 +1,10 @@
 """Joins what Codex's server says about a thread with what its log says."""
 
-from __future__ import annotations
-
 from sot_tui.agents.report import BLOCKED, IDLE, WORKING
 from sot_tui.agents.transcripts.summaries import wording
 from sot_tui.agents.transcripts.summaries.codex_log import RUNNING_SCRIPT
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from sot_tui.agents.sessions.codex_server import CodexClient
-    from sot_tui.agents.sessions.session import Session
+lazy from sot_tui.agents.sessions.codex_server import CodexClient
+lazy from sot_tui.agents.sessions.session import Session
 
 
 def merge_with_log(server: CodexClient, served: Session, logged: Session | None) -> Session:

@@ -7,10 +7,10 @@ The menu "Implement this plan?" exists only in Codex's terminal: the server send
 recorded anywhere.
 """
 
-from __future__ import annotations
-
 import errno
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
+from typing import NamedTuple
 
 from sot_tui.agents import codex, conversations
 from sot_tui.agents.adapters.interface import ProposedPlan
@@ -31,13 +31,8 @@ from sot_tui.agents.sessions.session import (
 from sot_tui.agents.transcripts.summaries import codex_log, wording
 from sot_tui.agents.transcripts.summaries.summary import EMPTY
 from sot_tui.base import processes
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Mapping
-
-    from sot_tui.agents.transcripts.summaries.follower import TranscriptFollower
-    from sot_tui.base.disk import Disk
+lazy from sot_tui.agents.transcripts.summaries.follower import TranscriptFollower
+lazy from sot_tui.base.disk import Disk
 
 FOLDER = codex.LOCKS
 QUESTION = "Implement this plan?"

@@ -3,12 +3,11 @@
 Its server sends no request for them. They stand in the log, and the answer is a message from the user.
 """
 
-from __future__ import annotations
-
 import json
 import os
 from functools import lru_cache
 from itertools import islice
+from typing import Any
 
 from sot_tui.agents.channels.request_form import list_or_empty, string_or_empty
 from sot_tui.agents.sessions.session import (
@@ -19,11 +18,7 @@ from sot_tui.agents.sessions.session import (
     search_log_backwards,
 )
 from sot_tui.agents.transcripts import codex_items, events, tags
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.task_text import BRANCH_UPKEEP_PROMPT
-
-if TYPE_CHECKING:
-    from typing import Any
 
 _MESSAGE_MARKER = b'Message",'
 """The end of the item types `UserMessage` and `AgentMessage`."""

@@ -8,10 +8,10 @@ This client subscribes to a thread only while the thread waits for the user, bec
 has a subscriber.
 """
 
-from __future__ import annotations
-
 import os
 import re
+from collections.abc import Sequence
+from typing import Any
 
 from sot_tui.agents import codex
 from sot_tui.agents.adapters.server import ServerRequest, ServerTurn, parse_slash_command
@@ -32,13 +32,7 @@ from sot_tui.agents.transcripts.summaries import wording
 from sot_tui.base import processes
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-    from typing import Any
-
-    from sot_tui.base.clock import Clock
+lazy from sot_tui.base.clock import Clock
 
 VERB_TIMEOUT_SECS = 1.0
 ENGINE_TIMEOUT_SECS = 4.0

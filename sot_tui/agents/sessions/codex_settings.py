@@ -1,19 +1,14 @@
 """Reads the permission mode under which a Codex thread runs now: from its server, or else from its log."""
 
-from __future__ import annotations
-
+from collections.abc import Iterable
 from contextlib import suppress
+from typing import Any, NamedTuple
 
 from sot_tui.agents.channels.request_form import list_or_empty
 from sot_tui.agents.sessions.session import get_nested_text, get_nested_value, parse_timestamp, search_log_backwards
 from sot_tui.agents.sessions.websocket import WebSocket
 from sot_tui.base.clock import SystemClock
 from sot_tui.base.jsonline import get_str
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-    from typing import Any
 
 _TIMEOUT_SECS = 30.0
 """Only a call of a tool waits for it. On a busy machine, giving up early would turn a message into a question."""

@@ -3,18 +3,13 @@
 Each is kept as a call without a result. A detached command is left out, since Copilot does not wait for it either.
 """
 
-from __future__ import annotations
-
 import re
+from typing import Any
 
 from sot_tui.agents.report import WORKING, BackgroundTask
 from sot_tui.agents.sessions.session import get_nested_text, get_nested_value
 from sot_tui.agents.transcripts.summaries import wording
 from sot_tui.agents.transcripts.summaries.summary import ConversationSummary, PendingToolCall
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from typing import Any
 
 AGENT = "agent:"
 SHELL = "shell:"

@@ -3,12 +3,20 @@
 The lock does not record its process's start time, so it only counts while that pid appears to be running Copilot.
 """
 
-from __future__ import annotations
+from collections.abc import Iterator
+from typing import Any
 
 from sot_tui.agents import copilot
 from sot_tui.agents.report import FILE, IDLE, WORKING, StatusReport
 from sot_tui.agents.sessions import copilot_background
-from sot_tui.agents.sessions.session import INTERRUPTED, Session, get_nested_text, get_nested_value, parse_pid
+from sot_tui.agents.sessions.session import (
+    INTERRUPTED,
+    CachedFileReader,
+    Session,
+    get_nested_text,
+    get_nested_value,
+    parse_pid,
+)
 from sot_tui.agents.transcripts import events
 from sot_tui.agents.transcripts.summaries import wording
 from sot_tui.agents.transcripts.summaries.summary import (
@@ -18,15 +26,8 @@ from sot_tui.agents.transcripts.summaries.summary import (
     parse_record_timestamp,
 )
 from sot_tui.base import processes
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from typing import Any
-
-    from sot_tui.agents.sessions.session import CachedFileReader
-    from sot_tui.agents.transcripts.summaries.follower import TranscriptFollower
-    from sot_tui.base.process_proof import ProcessInfoProvider
+lazy from sot_tui.agents.transcripts.summaries.follower import TranscriptFollower
+lazy from sot_tui.base.process_proof import ProcessInfoProvider
 
 FOLDER = "session-state"
 

@@ -5,14 +5,14 @@ any folder that is named by this process's environment or by the `agent_folders`
 the user's additional accounts, and those of running agents that have the same `$HOME`.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
+from typing import NamedTuple
 
 from sot_tui.agents import catalog, claude, codex, copilot
 from sot_tui.agents.channels import mail_signals
-from sot_tui.agents.definition import expand_home
+from sot_tui.agents.definition import AgentDefinition, expand_home
 from sot_tui.agents.sessions import (
     claude_files,
     codex_details,
@@ -25,18 +25,11 @@ from sot_tui.agents.sessions import (
 from sot_tui.agents.sessions.claude_files import BackgroundCommandFinder
 from sot_tui.agents.sessions.claude_transcripts import ClaudeTranscriptReader
 from sot_tui.agents.sessions.linked_worktrees import find_linked_worktree
-from sot_tui.agents.sessions.session import BY_SIGNAL_FILE, MENU, REVIEW_COPIES, CachedFileReader
+from sot_tui.agents.sessions.session import BY_SIGNAL_FILE, MENU, REVIEW_COPIES, CachedFileReader, Session
 from sot_tui.agents.transcripts.summaries.follower import TranscriptFollower
 from sot_tui.base import paths, processes, user_input
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Mapping, Sequence
-
-    from sot_tui.agents.definition import AgentDefinition
-    from sot_tui.agents.sessions.codex_server import CodexClient
-    from sot_tui.agents.sessions.session import Session
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.agents.sessions.codex_server import CodexClient
+lazy from sot_tui.comm.home import CommHome
 
 SCAN_SECS = 3.5
 RESCAN_SECS = 120.0
@@ -421,8 +414,6 @@ class SessionScanner:
             if path not in self.servers:
                 if clock.monotonic() < self._retry_at.get(path, 0.0) or not os.path.exists(path):
                     return []
-                from sot_tui.agents.sessions.codex_server import CodexClient  # noqa: PLC0415  (only needed if a server is running)
-
                 self.servers[path] = CodexClient(clock)
                 self.servers[path].connect(path, track_requests=self.track_requests)
             server = self.servers[path]

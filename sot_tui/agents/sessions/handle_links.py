@@ -8,22 +8,17 @@ notice that an address's process has exited, and to notify the right session of 
 agent asked its last question in a dialog or at the end of a turn.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Mapping
 from contextlib import suppress
+from typing import NamedTuple
 
 from sot_tui.agents import catalog, codex, conversations
 from sot_tui.base import paths, processes
 from sot_tui.base.json_file import JsonFile, stored_as
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.process_proof import UNREADABLE_FIELD
 from sot_tui.comm import names
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 _LIMIT = 1 << 16
 QUESTION_CHARS = 200

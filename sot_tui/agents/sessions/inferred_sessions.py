@@ -8,29 +8,30 @@ id on its command line. (2) It is the only one that was running when the convers
 just before the conversation was created. If no rule picks one, no session is reported.
 """
 
-from __future__ import annotations
-
 import os
 import re
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, closing, nullcontext, suppress
+from typing import NamedTuple
+lazy import sqlite3
+lazy from urllib.parse import quote
 
 from sot_tui.agents import arguments, conversations, gemini, opencode, pi
-from sot_tui.agents.report import DONE, WORKING
-from sot_tui.agents.sessions.session import Session, get_nested_text, parse_json_object, parse_timestamp
+from sot_tui.agents.report import DONE, WORKING, StatusReport
+from sot_tui.agents.sessions.session import (
+    CachedFileReader,
+    Session,
+    get_nested_text,
+    parse_json_object,
+    parse_timestamp,
+)
 from sot_tui.agents.transcripts.summaries import gemini_log, opencode_log, pi_log
 from sot_tui.base import paths, processes
 from sot_tui.base.disk import read_first_bytes
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-
-    from sot_tui.agents.definition import AgentDefinition
-    from sot_tui.agents.report import StatusReport
-    from sot_tui.agents.sessions.session import CachedFileReader
-    from sot_tui.agents.transcripts.summaries.follower import TranscriptFollower
-    from sot_tui.agents.transcripts.summaries.summary import ConversationSummary
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.agents.definition import AgentDefinition
+lazy from sot_tui.agents.transcripts.summaries.follower import TranscriptFollower
+lazy from sot_tui.agents.transcripts.summaries.summary import ConversationSummary
+lazy from sot_tui.comm.home import CommHome
 
 TABLES = {definition.key: definition for definition in (gemini.TABLE, pi.TABLE, opencode.TABLE)}
 
@@ -281,9 +282,6 @@ class InferredSessionReader:
         cached_version, cached = self._databases.get((path, folder), ([], []))
         if version == cached_version:
             return cached
-        import sqlite3  # noqa: PLC0415  (only this agent needs it)
-        from urllib.parse import quote  # noqa: PLC0415  (as above)
-
         try:
             with closing(sqlite3.connect(f"file:{quote(path)}?mode=ro", timeout=0.2, uri=True)) as database:
                 cached = [

@@ -1,7 +1,5 @@
 """Tells which linked git worktree an agent has moved into, without running git, so that hooks stay fast."""
 
-from __future__ import annotations
-
 import os
 
 from sot_tui.base.disk import Disk, read_first_bytes

@@ -1,17 +1,13 @@
 """Which finished turns the user has seen. Stored in `tui/seen.json`, so that it survives a restart."""
 
-from __future__ import annotations
+from collections.abc import Mapping
+from typing import NamedTuple
 
 from sot_tui.agents.transcripts.summaries import endings
 from sot_tui.base import paths
 from sot_tui.base.json_file import JsonFile, stored_as
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.agents.sessions.session import Session
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.agents.sessions.session import Session
+lazy from sot_tui.comm.home import CommHome
 
 FIRST_START_SECS = 600.0
 """On the very first start, turns that ended longer ago than this count as seen."""

@@ -1,23 +1,17 @@
 """The `Session` record, and helpers for reading agents' JSON files. All text from those files is untrusted."""
 
-from __future__ import annotations
-
 import json
 import os
+from collections.abc import Callable, Iterator
 from contextlib import suppress
+from typing import Any, NamedTuple
+lazy import mmap
 
 from sot_tui.agents.report import NO_REPORT, TEXT_LIMIT, StatusReport
 from sot_tui.agents.sessions.usage import NO_USAGE, SessionUsage
 from sot_tui.base import clock
 from sot_tui.base.json_values import json_keys
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-    from typing import Any
-
-    from sot_tui.base.disk import Disk
-
+lazy from sot_tui.base.disk import Disk
 
 READ_BYTES = 1 << 20
 """The maximum number of bytes read from the start or end of a file."""
@@ -228,8 +222,6 @@ def iter_records_containing_bytes(data: bytes, marker: bytes) -> Iterator[dict[s
 
 def search_log_backwards(path: str, marker: bytes) -> Iterator[dict[str, Any]]:
     """Like `iter_records_containing_bytes`, for a file of any size. One that cannot be read has no records."""
-    import mmap  # noqa: PLC0415  (hooks do not need it)
-
     with (
         suppress(OSError, ValueError),
         open(os.open(path, os.O_RDONLY | os.O_NONBLOCK), "rb") as file,

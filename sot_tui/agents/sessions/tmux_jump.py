@@ -4,20 +4,14 @@ Pane ids and sockets come from other processes' environments, so they may be sta
 validated, and the pane must really contain the session.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import stat
+from collections.abc import Mapping, Sequence
 
 from sot_tui.agents.sessions.tmux_panes import TIMEOUT_SECS, parse_tmux_socket
 from sot_tui.base import processes, runner
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
-
-    from sot_tui.agents.sessions.session import Session
+lazy from sot_tui.agents.sessions.session import Session
 
 _HINT_MILLISECONDS = 3000
 _PREFIX_BINDING = re.compile(r"bind-key +(?:-r +)?-T +prefix +\\?(?P<key>\S+) +(?P<command>.+)")

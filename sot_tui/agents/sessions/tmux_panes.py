@@ -1,13 +1,10 @@
 """Read-only queries to a tmux server for a pane's location, contents and focus."""
 
-from __future__ import annotations
+from collections.abc import Mapping
+from typing import NamedTuple
 
 from sot_tui.base import runner
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.program import NO_PROGRAMS_VARIABLE
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
 
 TIMEOUT_SECS = 2.0
 

@@ -1,8 +1,6 @@
 """Ties a record about an agent's work, such as a check, a decision or a landing, to a turn."""
 
-from __future__ import annotations
-
-from sot_tui.base.light_typing import NamedTuple
+from typing import NamedTuple
 
 
 class TurnMark(NamedTuple):

@@ -1,8 +1,6 @@
 """An agent's reported model, context usage and plan usage. No I/O. An unreported figure is None, never 0."""
 
-from __future__ import annotations
-
-from sot_tui.base.light_typing import NamedTuple
+from typing import NamedTuple
 
 FIVE_HOURS = 300
 WEEK = 10080

@@ -3,22 +3,16 @@
 It exists because the command-line subcommands may only import the standard library.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import os
 import select
 import socket
+from typing import Any
 
 from sot_tui.agents.sessions.session import parse_json_object
 from sot_tui.base import peers
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from typing import Any
-
-    from sot_tui.base.clock import Clock
+lazy from sot_tui.base.clock import Clock
 
 _MESSAGE_BYTES = 1 << 24
 _TEXT = 1

@@ -3,22 +3,16 @@
 Settings that cannot be read raise RefusedError.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shlex
+from collections.abc import Mapping, Sequence
 from fnmatch import fnmatchcase
 
 from sot_tui.agents import claude, project_rules
 from sot_tui.agents.sessions import handle_links
 from sot_tui.base import paths, processes
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
-
-    from sot_tui.agents.definition import Argv
+lazy from sot_tui.agents.definition import Argv
 
 
 def forbids_command(environ: Mapping[str, str], arguments: Sequence[str], commands: Sequence[Argv]) -> bool:

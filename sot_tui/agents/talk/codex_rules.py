@@ -1,21 +1,15 @@
 """Tells whether one of the user's rules for Codex may forbid a `sot-tui` command, or ask for it."""
 
-from __future__ import annotations
-
 import ast
 import os
+from collections.abc import Iterator, Mapping, Sequence
 from glob import escape, glob
 
 from sot_tui.agents import codex
 from sot_tui.base import program
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping, Sequence
-
-    from sot_tui.agents.definition import Argv
+lazy from sot_tui.agents.definition import Argv
 
 _MAX_BYTES = 1 << 24
 

@@ -1,17 +1,11 @@
 """Builds the setting that gives Codex our tools for one run."""
 
-from __future__ import annotations
-
 import json
+from collections.abc import Mapping
 
 from sot_tui.agents.talk import trusted_program
 from sot_tui.agents.talk.tools import SERVER, TOOLS_VARIABLE
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.agents.definition import Argv
+lazy from sot_tui.agents.definition import Argv
 
 _PASSED_VARIABLES = ("SOT", "XDG_", "CODEX_HOME", "CLAUDE_CONFIG_DIR", "GIT_CONFIG_GLOBAL", "LC_", "TZ")
 """The beginnings of their names. A server otherwise gets only a few, such as HOME and PATH."""

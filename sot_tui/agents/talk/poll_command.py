@@ -1,18 +1,12 @@
 """Recognizes the one command that any agent may run without asking: reading its own mail."""
 
-from __future__ import annotations
-
 import re
+from collections.abc import Mapping
 
 from sot_tui.agents.talk import trusted_program
 from sot_tui.agents.talk.tools import CLAUDE_PREFIX
+from sot_tui.agents.talk.trusted_program import WritableFolders
 from sot_tui.base import paths, program
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.agents.talk.trusted_program import WritableFolders
 
 SCRIPT = "comm-poll.sh"
 BY_NAME = (f"{program.NAME} poll", SCRIPT)

@@ -4,22 +4,16 @@ A terminal's folder holds the text only if its agent was started with it, so a p
 prompt must carry it. Gemini CLI has no way to add instructions for one run without a question.
 """
 
-from __future__ import annotations
-
 import json
 import os
+from collections.abc import Callable, Mapping
 from contextlib import suppress
+from typing import Any, NamedTuple
 
 from sot_tui.agents import arguments, catalog
 from sot_tui.base.disk import Disk
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-    from typing import Any
-
-    from sot_tui.agents.definition import AgentDefinition, Argv
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.agents.definition import AgentDefinition, Argv
+lazy from sot_tui.comm.home import CommHome
 
 _FOLDER = "sot-tui-briefing"
 _TEXT_FILE = "sot-tui.instructions.md"

@@ -1,16 +1,11 @@
 """Checks the values that a model has given a tool, and turns them into the arguments of the tool's verb. No I/O."""
 
-from __future__ import annotations
+from collections.abc import Mapping
+from typing import NamedTuple
 
-from sot_tui.agents.talk.tools import TOOLS
+from sot_tui.agents.talk.tools import TOOLS, Parameter
 from sot_tui.base.errors import UsageError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.agents.talk.tools import Parameter
 
 _NAME_CHARS = 40
 

@@ -5,16 +5,12 @@ folder on PATH, or load its own code into it through a variable such as PYTHONPA
 both: it is a script in our state folder that starts this installation with Python's variables switched off.
 """
 
-from __future__ import annotations
-
 import os
 import sys
+from collections.abc import Iterable, Mapping, Sequence
+from typing import NamedTuple
 
 from sot_tui.base import paths, program
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping, Sequence
 
 ISOLATED_PYTHON = (sys.executable, "-E", "-P")
 """Starts our Python so that neither its variables nor the current folder can add code.

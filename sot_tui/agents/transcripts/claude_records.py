@@ -13,11 +13,13 @@ A tool's result has the type `user`, like a prompt. Some records, without their 
         -> ASSISTANT "Done.", ENDED
 """
 
-from __future__ import annotations
+from collections.abc import Iterator, Mapping
+from typing import Any
 
 from sot_tui.agents import claude
 from sot_tui.agents.channels.request_form import list_or_empty
 from sot_tui.agents.sessions.session import (
+    CachedFileReader,
     get_nested_text,
     get_nested_value,
     iter_records_containing_bytes,
@@ -26,13 +28,6 @@ from sot_tui.agents.sessions.session import (
 from sot_tui.agents.transcripts import events
 from sot_tui.agents.transcripts.events import extract_message_texts
 from sot_tui.base.jsonline import get_str
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
-    from typing import Any
-
-    from sot_tui.agents.sessions.session import CachedFileReader
 
 
 def _parse_claude_record_events(record: dict[str, Any]) -> Iterator[events.Event]:

@@ -6,13 +6,9 @@ edit or other call of a script, once that has ended:
     {"type": "event_msg", "payload": {"type": "item_completed", "item": {"type": "CommandExecution", "id": "exec-…"}}}
 """
 
-from __future__ import annotations
+from typing import Any
 
 from sot_tui.agents.sessions.session import get_nested_text, get_nested_value
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from typing import Any
 
 SCRIPT_TOOLS = frozenset({"exec", "wait"})
 """The tools that start a script, and that wait for one."""

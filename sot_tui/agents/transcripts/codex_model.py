@@ -1,7 +1,5 @@
 """Reads the model that a Codex conversation is set to."""
 
-from __future__ import annotations
-
 from sot_tui.agents.chosen_model import ModelChoice
 from sot_tui.agents.sessions.session import get_nested_text, get_nested_value, search_log_backwards
 

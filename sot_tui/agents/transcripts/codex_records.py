@@ -14,18 +14,14 @@ The end of a turn, without the records' other fields, and its events:
         -> ENDED
 """
 
-from __future__ import annotations
+from collections.abc import Iterator
+from typing import Any
 
 from sot_tui.agents import codex
 from sot_tui.agents.sessions.session import get_nested_text, get_nested_value
 from sot_tui.agents.transcripts import codex_items, events, tags
 from sot_tui.agents.transcripts.events import extract_message_texts
 from sot_tui.base.jsonline import get_str
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from typing import Any
 
 ARCHIVE = "archived_sessions"
 _MAIL_IN_SCRIPT = rb'event_msg",[^{]*+\{[^{]*+\{"type": ?"CommandExecution",(?>.*?"aggregated_output": ?")\[\d'

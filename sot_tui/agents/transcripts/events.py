@@ -1,19 +1,13 @@
 """Agent-independent events that are extracted from transcript records. All text is untrusted."""
 
-from __future__ import annotations
-
 import re
+from collections.abc import Callable, Iterator
+from typing import Any, NamedTuple
 
 from sot_tui.agents.sessions.session import get_nested_value
 from sot_tui.agents.transcripts import senders, tags
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.task_text import BRIEFING_START
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-    from typing import Any
-
-    from sot_tui.agents.definition import AgentDefinition
+lazy from sot_tui.agents.definition import AgentDefinition
 
 USER = "user"
 ASSISTANT = "assistant"

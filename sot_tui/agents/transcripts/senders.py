@@ -3,8 +3,6 @@
 Agents give their hooks only the text, and may log another. `tests/system/live/test_senders_live.py` checks both.
 """
 
-from __future__ import annotations
-
 _AGENT_MESSAGE_PREFIXES = (
     # What Claude Code gives its hook, and logs in the middle of a turn.
     "<cross-session-message",

@@ -3,8 +3,6 @@
 A tag counts only at the start of a line, so that a sentence about one stays whole.
 """
 
-from __future__ import annotations
-
 import json
 import re
 

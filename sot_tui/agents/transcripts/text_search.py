@@ -1,7 +1,5 @@
 """Parses a search query, matches it against a message, and cuts excerpts around the match."""
 
-from __future__ import annotations
-
 import re
 
 EXCERPT_CHARS = 200

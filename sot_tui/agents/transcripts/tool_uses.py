@@ -3,11 +3,12 @@
 Unlike the readers for display, this keeps each call's folder and follows sub-agents. All text is untrusted.
 """
 
-from __future__ import annotations
-
 import errno
 import os
+from collections.abc import Iterator
 from glob import escape, glob
+from typing import Any, NamedTuple
+lazy from urllib.parse import unquote
 
 from sot_tui.agents import claude, codex
 from sot_tui.agents.channels.request_form import list_or_empty
@@ -15,11 +16,6 @@ from sot_tui.agents.conversations import is_valid_conversation_id
 from sot_tui.agents.sessions.session import get_nested_text, get_nested_value, search_log_backwards
 from sot_tui.agents.transcripts import claude_records, codex_items, codex_records, events
 from sot_tui.base.jsonline import get_str
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from typing import Any
 
 _PATH_KEYS = ("file_path", "notebook_path", "path")
 
@@ -124,8 +120,6 @@ class _CodexReader:
 
 
 def _parse_file_url(text: str) -> str:
-    from urllib.parse import unquote  # noqa: PLC0415  (slow to import)
-
     return unquote(text.removeprefix("file://")) if text.startswith("file://") else text
 
 

@@ -3,13 +3,9 @@
 Each raises ProcessLookupError if the process has exited, and another OSError if the answer cannot be read.
 """
 
-from __future__ import annotations
-
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple, Protocol
-
-if TYPE_CHECKING:
-    import os
-    from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping
+from typing import NamedTuple, Protocol
+lazy import os
 
 
 class ProcessStatus(NamedTuple):
@@ -24,38 +20,36 @@ class ProcessStatus(NamedTuple):
     is_stopped: bool = False
 
 
-if TYPE_CHECKING:
+class ProcessBackend(Protocol):
+    """A module that reads process information from the operating system."""
 
-    class ProcessBackend(Protocol):
-        """A module that reads process information from the operating system."""
+    def list_pids(self) -> list[int]: ...
 
-        def list_pids(self) -> list[int]: ...
+    def read_process_status(self, pid: int) -> ProcessStatus:
+        """Return a process's parent, name and state. A zombie counts as exited."""
 
-        def read_process_status(self, pid: int) -> ProcessStatus:
-            """Return a process's parent, name and state. A zombie counts as exited."""
+    def read_owner_uid(self, pid: int) -> int:
+        """Return the effective user id of a process."""
 
-        def read_owner_uid(self, pid: int) -> int:
-            """Return the effective user id of a process."""
+    def read_process_age_secs(self, pid: int) -> float:
+        """Return the seconds since the process started."""
 
-        def read_process_age_secs(self, pid: int) -> float:
-            """Return the seconds since the process started."""
+    def read_arguments(self, pid: int) -> list[str]: ...
 
-        def read_arguments(self, pid: int) -> list[str]: ...
+    def read_environment(self, pid: int) -> dict[str, str]: ...
 
-        def read_environment(self, pid: int) -> dict[str, str]: ...
+    def read_executable(self, pid: int) -> str: ...
 
-        def read_executable(self, pid: int) -> str: ...
+    def read_cwd(self, pid: int) -> str: ...
 
-        def read_cwd(self, pid: int) -> str: ...
+    def read_controlling_terminal(self, pid: int) -> str:
+        """Return a process's controlling terminal as a path below /dev, such as `pts/3`; "" if it has none."""
 
-        def read_controlling_terminal(self, pid: int) -> str:
-            """Return a process's controlling terminal as a path below /dev, such as `pts/3`; "" if it has none."""
+    def find_terminal_of_stdin(self, pid: int) -> str: ...
 
-        def find_terminal_of_stdin(self, pid: int) -> str: ...
+    def list_children(self, pid: int) -> list[int]: ...
 
-        def list_children(self, pid: int) -> list[int]: ...
+    def list_listening_ports(self, pid: int) -> list[int]: ...
 
-        def list_listening_ports(self, pid: int) -> list[int]: ...
-
-        def find_lock_holders(self, files: Mapping[str, os.stat_result], candidates: Iterable[int]) -> dict[str, int]:
-            """Map the path of each locked file to the pid that holds it."""
+    def find_lock_holders(self, files: Mapping[str, os.stat_result], candidates: Iterable[int]) -> dict[str, int]:
+        """Map the path of each locked file to the pid that holds it."""

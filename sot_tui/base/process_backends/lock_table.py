@@ -1,8 +1,6 @@
 """Parses /proc/locks, the kernel's table of file locks. Does no I/O."""
 
-from __future__ import annotations
-
-from sot_tui.base.light_typing import NamedTuple
+from typing import NamedTuple
 
 _FIELD_COUNT = 7
 """The fields after the entry number and waiter mark: kind, mode, access, pid, file, range start and range end."""

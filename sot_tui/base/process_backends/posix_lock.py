@@ -4,8 +4,6 @@ A process loses a POSIX lock as soon as it closes any descriptor of the file. So
 and it never opens one that this process has locked.
 """
 
-from __future__ import annotations
-
 import fcntl
 import os
 import struct

@@ -1,17 +1,13 @@
 """Reads process information from Linux's /proc. No other module may name a path in it (`tools/platform_paths.py`)."""
 
-from __future__ import annotations
-
 import errno
 import os
 import sys
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.process_backends.interface import ProcessStatus
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Mapping
+lazy from sot_tui.base.process_backends import lock_table
 
 ROOT = "/proc"
 LOCKS = f"{ROOT}/locks"
@@ -146,8 +142,6 @@ def _list_open_files(pid: int) -> set[str]:
 
 
 def find_lock_holders(files: Mapping[str, os.stat_result], candidates: Iterable[int]) -> dict[str, int]:  # noqa: ARG001  (the kernel names every holder)
-    from sot_tui.base.process_backends import lock_table  # noqa: PLC0415  (hooks rarely need it)
-
     with open(LOCKS, "rb") as file:
         holders = {entry.inode: entry.pid for entry in lock_table.parse_proc_locks(file.read()) if not entry.waiting}
     return {path: max(0, holders[status.st_ino]) for path, status in files.items() if status.st_ino in holders}

@@ -3,20 +3,15 @@
 Importing psutil takes longer than everything else that an agent's hook does, so import this module only when needed.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import time
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 
 import psutil
 
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.process_backends.interface import ProcessStatus
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Mapping
 
 _LAUNCHER_VARIABLE = "__PYVENV_LAUNCHER__"
 """A framework build of Python sets this while it re-executes itself. It would misdirect any Python that inherits it."""

@@ -3,15 +3,13 @@
 The engine decides whether this process may answer on the user's behalf.
 """
 
-from __future__ import annotations
-
 import os
 import re
+from typing import Any
 
 from sot_tui.agents.channels.effects import NO_NUMBER
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode, RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.cli.commands.machines import remote_agents
 from sot_tui.cli.shared.console import print_result, report_usage_error
@@ -21,12 +19,8 @@ from sot_tui.client.local_engine import NOT_A_PERSON, NOT_RUNNING, EngineRefusal
 from sot_tui.comm import questions, registry
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.identity import operators, session_identity
-
-if TYPE_CHECKING:
-    from typing import Any
-
-    from sot_tui.client.machines.daemon_connection import RemoteDaemonConnection
-    from sot_tui.client.machines.stored import RemoteMachine
+lazy from sot_tui.client.machines.daemon_connection import RemoteDaemonConnection
+lazy from sot_tui.client.machines.stored import RemoteMachine
 
 USAGE = """\
 Examples:

@@ -4,14 +4,11 @@ In away mode, every agent's permission hook waits for an answer from the dashboa
 wait, because those agents cannot show their own permission dialog while a hook is running.
 """
 
-from __future__ import annotations
-
 import os
 from functools import partial
 
 from sot_tui.base import options, user_input
 from sot_tui.base.errors import ExitCode, RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.cli.commands.machines.remote_agents import explain_why_caller_is_not_user
 from sot_tui.cli.commands.machines.survey import MultiMachineQuery
@@ -19,9 +16,7 @@ from sot_tui.cli.shared.console import print_result, print_stderr, report_usage_
 from sot_tui.cli.shared.engine_start import start_service_for_person
 from sot_tui.client.local_engine import LocalEngineClient
 from sot_tui.comm.home import get_current_comm_home
-
-if TYPE_CHECKING:
-    from sot_tui.client.machines.stored import RemoteMachine
+lazy from sot_tui.client.machines.stored import RemoteMachine
 
 USAGE = """\
 Examples:

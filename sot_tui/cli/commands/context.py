@@ -1,7 +1,5 @@
 """`sot-tui context`: print this session's name, project and file paths as `KEY=value` lines (HLD-05)."""
 
-from __future__ import annotations
-
 import shlex
 
 from sot_tui.base import options

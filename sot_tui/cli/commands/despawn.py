@@ -3,14 +3,11 @@
 See docs/reference/socket.md.
 """
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 
 from sot_tui.base import options, user_input
 from sot_tui.base.errors import ExitCode, RefusedError, UnreadableError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.program import shell_quote
 from sot_tui.base.text import sanitize_line
 from sot_tui.cli.commands.spawn import report_spawn_outcome
@@ -24,10 +21,11 @@ from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.fleet.planned import task_file
 from sot_tui.fleet.roster import get_roster
 from sot_tui.spawn import despawning
-
-if TYPE_CHECKING:
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.cli.shared import agent_lookup
+lazy from sot_tui.fleet import labels
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.reading.current import read_fleet
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 USAGE = """\
 Examples:
@@ -93,8 +91,6 @@ def _cancel_planned_task(home: CommHome, name: str, *, whole_list: bool) -> bool
 
 
 def _read_fleet(home: CommHome) -> Fleet | None:
-    from sot_tui.fleet.reading.current import read_fleet  # noqa: PLC0415  (only needed to look up a name)
-
     snapshot = registry.read_registry(home)
     if isinstance(snapshot, registry.RegistryReadFailed):
         return None
@@ -106,8 +102,6 @@ def _find_listed_agent(home: CommHome, name: str) -> AgentView | None:
 
     A looser match is not safe for stopping an agent.
     """
-    from sot_tui.fleet import labels  # noqa: PLC0415  (only needed to look up a name)
-
     fleet = _read_fleet(home)
     if fleet is None:
         return None
@@ -119,9 +113,6 @@ def _find_listed_agent(home: CommHome, name: str) -> AgentView | None:
 
 def _suggest_full_names(home: CommHome, name: str, option: str) -> list[str]:
     """Return a sentence with the full names of those whom the other commands would find under this name, if any."""
-    from sot_tui.cli.shared import agent_lookup  # noqa: PLC0415  (as above)
-    from sot_tui.fleet import labels  # noqa: PLC0415  (as above)
-
     fleet = _read_fleet(home)
     matches = agent_lookup.find_matching_agents(home, fleet, name) if fleet else []
     full_names = {labels.display_name(fleet, agent) for agent in matches if fleet and (agent.row or agent.planned_task)}

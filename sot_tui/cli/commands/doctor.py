@@ -3,8 +3,6 @@
 Runs the checks in `setup.doctor` and prints their findings. Nothing is created, locked or written.
 """
 
-from __future__ import annotations
-
 import os
 
 from sot_tui.agents.catalog import BUILT_IN
@@ -28,6 +26,9 @@ from sot_tui.setup.doctor import (
     terminal_checks,
 )
 from sot_tui.setup.doctor.finding import DoctorCheckInputs, DoctorFinding, FindingLevel, format_report
+lazy from sot_tui.setup import live_agent_test
+lazy from sot_tui.setup.bug_report import format_bug_report
+lazy from sot_tui.setup.self_test import proofs
 
 USAGE = """\
 Examples:
@@ -79,8 +80,6 @@ def main(argv: list[str]) -> int:
     if args.has_option("--self-test"):
         if args.has_option("--try"):
             return report_usage_error(USAGE, "sot-tui doctor: give either --self-test or --try")
-        from sot_tui.setup.self_test import proofs  # noqa: PLC0415  (only needed for --self-test)
-
         findings = proofs.run_self_test(os.environ)
     else:
         home = get_current_comm_home()
@@ -112,8 +111,6 @@ def main(argv: list[str]) -> int:
 
 
 def _print_bug_report() -> int:
-    from sot_tui.setup.bug_report import format_bug_report  # noqa: PLC0415  (only needed for --report)
-
     home = get_current_comm_home()
     write_stdout(format_bug_report(home.disk, os.environ, _run_doctor_checks(home)))
     return ExitCode.OK
@@ -131,8 +128,6 @@ def _run_doctor_checks(home: CommHome) -> list[DoctorFinding]:
 
 
 def _run_live_tests(home: CommHome) -> list[DoctorFinding]:
-    from sot_tui.setup import live_agent_test  # noqa: PLC0415  (only needed for --try)
-
     if not endpoints.find_local_daemon(home, os.environ).endpoint:
         return [
             DoctorFinding(

@@ -1,13 +1,10 @@
 """`sot-tui explain`: show the evidence for an agent's status, with its source and age."""
 
-from __future__ import annotations
-
 import os
 
 from sot_tui.base import options
 from sot_tui.base.clock import format_age
 from sot_tui.base.errors import ExitCode, RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.cli.commands.worktree.changes import add_git_status_to_agents_json
 from sot_tui.cli.shared import agent_lookup, fleet_snapshot, lost_folder
@@ -17,10 +14,8 @@ from sot_tui.comm.home import get_current_comm_home
 from sot_tui.fleet import as_json, explanation, labels
 from sot_tui.fleet.reading.format_warnings import add_log_warnings
 from sot_tui.fleet.status.display import build_display_status
-
-if TYPE_CHECKING:
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 USAGE = """\
 Examples:

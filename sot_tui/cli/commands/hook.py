@@ -9,26 +9,47 @@ exit code is 0. The `bell` event, sent when the mail signal file changes, exits 
 mail.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Callable, Mapping
+from typing import NamedTuple
+lazy import gc
 
 from sot_tui.agents import catalog
 from sot_tui.base import options, paths, user_input
 from sot_tui.base.errors import ExitCode, SotError, StdoutWriteError
 from sot_tui.base.jsonline import encode_compact
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.cli.shared.console import print_stderr, report_failure, write_stdout
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.hooks import hook_input
 from sot_tui.hooks.hook_input import ALLOWED_CHECK_VARIABLE, HookInput, InvalidHookInput
 from sot_tui.identity import scratch
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-
-    from sot_tui.agents.channels.mail_signals import NewMailSignalFile
-    from sot_tui.identity.session_identity import SessionIdentity
+lazy from sot_tui.agents import conversations
+lazy from sot_tui.agents.channels import commit_note, mail_signals
+lazy from sot_tui.agents.channels.mail_signals import NewMailSignalFile
+lazy from sot_tui.agents.sandboxes.git_guard import remove_stale_cherry_pick
+lazy from sot_tui.agents.sessions import handle_links, linked_worktrees
+lazy from sot_tui.cli.commands.notify import send_push_for_hook_input
+lazy from sot_tui.client import hook_to_engine
+lazy from sot_tui.comm.registry import RegistryReadFailed
+lazy from sot_tui.hooks import (
+    heartbeat,
+    hook_events,
+    hook_server,
+    installed_hooks,
+    mail_notice,
+    model_switch,
+    permission_hook,
+    plugin,
+    poll_permission,
+    refusals,
+    subagent,
+    task_briefing,
+    turn_end,
+)
+lazy from sot_tui.hooks.approval import plan_mode
+lazy from sot_tui.identity import entry_updates, server_thread, session_identity, start, terminal_join, turns
+lazy from sot_tui.identity.announced_mail import NOTICE
+lazy from sot_tui.identity.session_identity import SessionIdentity
 
 USAGE = """\
 Examples:
@@ -129,10 +150,6 @@ def main(argv: list[str]) -> int:
 
 
 def _run_tool_hook_server() -> int:
-    import gc  # noqa: PLC0415  (each event imports only what it needs)
-
-    from sot_tui.hooks import hook_server  # noqa: PLC0415  (as above)
-
     def run_hook(event: str, data: bytes) -> None:
         if not _are_hooks_disabled():
             _run_hook_action_reporting_errors(
@@ -175,8 +192,6 @@ def _run_hook(event: str, agent: str, *, notify: bool) -> bool:
     # Push only when the turn really ends, not when it continues for new mail.
     should_push = notify and not continues
     if should_push and isinstance(data, bytes):
-        from sot_tui.cli.commands.notify import send_push_for_hook_input  # noqa: PLC0415  (each event imports only what it needs)
-
         send_push_for_hook_input(data, "claude-code")
     return continues
 
@@ -190,15 +205,11 @@ def _is_superseded_by_installed_hook(home: CommHome, event: str, agent: str) -> 
     may_be_from_command_line = event == "stop-gently" or "CLAUDE_PLUGIN_ROOT" in os.environ
     if not is_in_our_terminal or not may_be_from_command_line:
         return False
-    from sot_tui.hooks import installed_hooks  # noqa: PLC0415  (each event imports only what it needs)
-
     return installed_hooks.is_hook_duplicated_in_user_settings(home, catalog.WITH_HOOKS[agent], os.environ, event)
 
 
 def _is_plugin_installed(agent: str) -> bool:
     """Return whether the user has run `sot-tui setup` for this agent's account."""
-    from sot_tui.hooks import plugin  # noqa: PLC0415  (each event imports only what it needs)
-
     return plugin.is_plugin_installed(catalog.WITH_HOOKS[agent].config_folder(os.environ))
 
 
@@ -213,8 +224,6 @@ def _auto_approve_message_command(agent: str, payload: HookInput) -> None:
     # A cheap test first, since this runs before every shell command.
     if "poll" not in command and command != os.environ.get(ALLOWED_CHECK_VARIABLE):
         return
-    from sot_tui.hooks import poll_permission  # noqa: PLC0415  (each event imports only what it needs)
-
     if os.environ.get("SOT_WORKSPACE_ID") or _is_plugin_installed(agent):
         answer = poll_permission.build_auto_approval(payload, os.environ, agent)
         if answer:
@@ -226,8 +235,6 @@ def _answer_request_in_plan_mode(home: CommHome, call: _HookInvocation) -> bool:
     is_planning = call.agent == catalog.DEFAULT.key and call.input.get_str("permission_mode") == "plan"
     if not (is_planning and os.environ.get("SOT_WORKSPACE_ID")):
         return False
-    from sot_tui.hooks.approval import plan_mode  # noqa: PLC0415  (each event imports only what it needs)
-
     answer = plan_mode.answer_request(home, os.environ, call.input)
     if answer:
         _print_json_line(answer)
@@ -236,8 +243,6 @@ def _answer_request_in_plan_mode(home: CommHome, call: _HookInvocation) -> bool:
 
 def _join_or_leave_external_session(home: CommHome, event: str, agent: str, payload: HookInput) -> None:
     """Register a session that runs outside the dashboard when it starts, and unregister it when it ends."""
-    from sot_tui.identity import terminal_join  # noqa: PLC0415  (each event imports only what it needs)
-
     # `/clear` and `/resume` end a session too, but the same process goes on with another one and keeps its address.
     if event == "session-end" and payload.get_str("reason") not in {"clear", "resume"}:
         terminal_join.release_auto_joined_address(home, os.environ, _session_start_folder(os.environ))
@@ -269,8 +274,6 @@ def _handle_hook_input(home: CommHome, event: str, agent: str, data: bytes | Inv
     if event == "session-end":
         return False
     if catalog.get_agent_definition(agent).server_arguments:
-        from sot_tui.identity import server_thread  # noqa: PLC0415  (each event imports only what it needs)
-
         server_thread.set_thread_identity_in_env(home, os.environ, payload.session_id)
     _run_hook_action_reporting_errors(event, lambda: _retry_failed_terminal_registration(home, event))
     session = scratch.get_file_safe_session_id(os.environ, payload.get_str("session_id"))
@@ -289,8 +292,6 @@ def _retry_failed_terminal_registration(home: CommHome, event: str) -> None:
     if not row or event in {"session-start", "watch", "interrupt"}:
         return
     if scratch.file_exists(home, scratch.pending_join_marker_name(row)):
-        from sot_tui.identity import start  # noqa: PLC0415  (as above)
-
         folder = os.environ.get("SOT_WORKSPACE_ROOT") or _session_start_folder(os.environ)
         print_stderr(*start.retry_pending_registration(home, os.environ, folder, row))
 
@@ -303,9 +304,6 @@ def _handle_hook_event(home: CommHome, call: _HookInvocation) -> bool:
     `signal_file` is the file whose change signals new mail to this session, with the `bell` event. Its `TURN` flag is
     set while the main agent is in a turn, and each tool call that waits for permission has a flag of its own.
     """
-    from sot_tui.agents.channels import mail_signals  # noqa: PLC0415  (as above)
-    from sot_tui.client import hook_to_engine  # noqa: PLC0415  (as above)
-
     payload = call.input
     engine_environ = hook_to_engine.find_engine_environ_for_process(home.procs.pid(), os.environ)
     signal_file = mail_signals.get_mail_signal_file(home, engine_environ, payload.session_id)
@@ -315,8 +313,6 @@ def _handle_hook_event(home: CommHome, call: _HookInvocation) -> bool:
         _pass_on_commit_note(call, signal_file)
     match call.event:
         case "watch" if signal_file.path:
-            from sot_tui.hooks import mail_notice  # noqa: PLC0415  (as above)
-
             _print_json_line(mail_notice.set_up_new_mail_signal_file(home, engine_environ, payload))
         case "bell":
             signalled = payload.get_str("file_path") == signal_file.path and signal_file.exists
@@ -349,8 +345,6 @@ def _handle_hook_event(home: CommHome, call: _HookInvocation) -> bool:
 def _pass_on_commit_note(call: _HookInvocation, signal_file: NewMailSignalFile) -> None:
     if call.event != "prompt":
         return
-    from sot_tui.agents.channels import commit_note  # noqa: PLC0415  (as above)
-
     if signal_file.has_flag_file(commit_note.FLAG):
         context = {"hookEventName": "UserPromptSubmit", "additionalContext": commit_note.TEXT}
         _print_json_line({"hookSpecificOutput": context})
@@ -358,9 +352,6 @@ def _pass_on_commit_note(call: _HookInvocation, signal_file: NewMailSignalFile) 
 
 
 def _record_model_switch(home: CommHome, call: _HookInvocation) -> None:
-    from sot_tui.hooks import model_switch  # noqa: PLC0415  (as above)
-    from sot_tui.identity import session_identity  # noqa: PLC0415  (as above)
-
     caller = session_identity.resolve_identity(home, os.environ, _session_start_folder(os.environ))
     if caller.row and not caller.refusal:
         model_switch.record_model_switch(home, paths.row_folder(os.environ, caller.row), call.agent, call.input)
@@ -369,8 +360,6 @@ def _record_model_switch(home: CommHome, call: _HookInvocation) -> None:
 def _forward_permission_request(
     home: CommHome, call: _HookInvocation, engine_environ: Mapping[str, str], signal_file: NewMailSignalFile
 ) -> None:
-    from sot_tui.hooks import permission_hook  # noqa: PLC0415  (as above)
-
     definition = catalog.WITH_HOOKS[call.agent]
     dialog = permission_hook.PermissionDialogWatcher(home, os.environ, definition, signal_file, call.input)
     if definition in catalog.PROTOCOL_AGENTS and call.event == "ask":
@@ -384,16 +373,10 @@ def _notify_agent_of_new_mail(home: CommHome, call: _HookInvocation) -> bool:
     """Print a notice if the session has mail that it has not been told of. Return whether one was printed."""
     if not os.path.isdir(home.path):
         return False
-    from sot_tui.comm.registry import RegistryReadFailed  # noqa: PLC0415  (as above)
-    from sot_tui.identity import session_identity  # noqa: PLC0415  (as above)
-
     caller = session_identity.resolve_identity(home, os.environ, _session_start_folder(os.environ))
     # With an unreadable registry a poll would fail, yet the mail would count as announced.
     if not caller.name or isinstance(caller.registry_snapshot, RegistryReadFailed):
         return False
-    from sot_tui.hooks import mail_notice  # noqa: PLC0415  (as above)
-    from sot_tui.identity.announced_mail import NOTICE  # noqa: PLC0415  (as above)
-
     if not mail_notice.mark_mail_announced_if_notice_due(home, caller.name, call.input):
         return False
     if call.event == "bell":
@@ -415,11 +398,8 @@ def _update_status_for_event(home: CommHome, call: _HookInvocation) -> bool:
     may_create_home = event == "session-start" and bool(os.environ.get("SOT_WORKSPACE_ID"))
     if not os.path.isdir(home.path) and not may_create_home:
         return False
-    if event == "heartbeat" and not _is_question(call):
-        from sot_tui.hooks import heartbeat  # noqa: PLC0415  (each event imports only what it needs)
-
-        if not heartbeat.is_heartbeat_due(home, call.session):
-            return False
+    if event == "heartbeat" and not _is_question(call) and not heartbeat.is_heartbeat_due(home, call.session):
+        return False
     return _handle_session_event(home, call)
 
 
@@ -428,25 +408,19 @@ def _handle_session_event(home: CommHome, call: _HookInvocation) -> bool:
 
     Does nothing if this process fails the session identity check.
     """
-    from sot_tui.identity import session_identity  # noqa: PLC0415  (as above)
-
     caller = session_identity.resolve_identity(home, os.environ, _session_start_folder(os.environ))
     if caller.refusal:
         return False
     # All sessions outside our terminals read their name from one shared file, so the name may be another agent's.
     has_shared_name = bool(caller.name) and caller.self_file.shared
     is_protocol_stop_hook = call.event == "stop" and call.agent == catalog.DEFAULT.key
-    if has_shared_name and not is_protocol_stop_hook:
-        from sot_tui.agents.sessions import handle_links  # noqa: PLC0415  (as above)
-
-        if handle_links.is_handle_used_by_other_agent(home, os.environ, caller.name):
-            caller = caller._replace(name="")  # this session has not joined
+    may_be_foreign = has_shared_name and not is_protocol_stop_hook
+    if may_be_foreign and handle_links.is_handle_used_by_other_agent(home, os.environ, caller.name):
+        caller = caller._replace(name="")  # this session has not joined
     if call.event == "session-start":
         _greet_and_register_session(home, caller, call)
         _record_session_id_and_open_question(home, caller, call)
         return False
-    from sot_tui.comm.registry import RegistryReadFailed  # noqa: PLC0415  (as above)
-
     if caller.name and isinstance(caller.registry_snapshot, RegistryReadFailed):
         print_stderr(
             f"sot-tui hook {call.event}: the registry could not be "
@@ -468,15 +442,11 @@ def _handle_session_event(home: CommHome, call: _HookInvocation) -> bool:
 def _tidy_up_after_sandbox() -> None:
     root = os.environ.get("SOT_WORKSPACE_ROOT")
     if root and os.environ.get("SOT_TUI_SANDBOX"):
-        from sot_tui.agents.sandboxes.git_guard import remove_stale_cherry_pick  # noqa: PLC0415  (as above)
-
         remove_stale_cherry_pick(root)
 
 
 def _record_event_in_registry(home: CommHome, caller: SessionIdentity, call: _HookInvocation) -> str:
     """Update the session's status in the registry for a hook event. Return an error message for stderr, or ""."""
-    from sot_tui.hooks import hook_events  # noqa: PLC0415  (as above)
-
     tool = call.input.get_str("tool_name")
     is_main = not call.is_from_subagent
     match call.event:
@@ -503,15 +473,11 @@ def _record_session_id_and_open_question(home: CommHome, caller: SessionIdentity
 
     If the agent is waiting for the user's answer, the text of its question is recorded too.
     """
-    from sot_tui.agents.sessions import handle_links, linked_worktrees  # noqa: PLC0415  (as above)
-
     session = call.input.get_str("session_id")
     # A question is stored when its dialog opens, and cleared by the user's next prompt. None keeps the stored one.
     asked = None
     is_own_prompt = call.event == "prompt" and not call.is_from_subagent
     if call.event == "blocked" or is_own_prompt:
-        from sot_tui.hooks import hook_events  # noqa: PLC0415  (as above)
-
         if call.event == "blocked":
             asked = hook_events.summarize_question(call.input)
         elif hook_events.classify_prompt_sender(call.input.get_str("prompt")) == "user":
@@ -526,8 +492,6 @@ def _record_session_id_and_open_question(home: CommHome, caller: SessionIdentity
     if caller.name:
         handle_links.link_handle_to_session(home, os.environ, caller.name, session, asked, worktree=worktree)
     if caller.row:
-        from sot_tui.agents import conversations  # noqa: PLC0415  (as above)
-
         config_folder = os.path.abspath(catalog.get_agent_definition(call.agent).config_folder(os.environ))
         conversations.store_reported_conversation_id(
             home, paths.row_folder(os.environ, caller.row), call.agent, session, config_folder
@@ -536,19 +500,12 @@ def _record_session_id_and_open_question(home: CommHome, caller: SessionIdentity
 
 def _session_start_folder(environ: Mapping[str, str]) -> str:
     """Return the folder in which the agent session started. It identifies the session even after a `cd`."""
-    from sot_tui.identity import session_identity  # noqa: PLC0415  (as above)
-
     folder = environ.get("CLAUDE_PROJECT_DIR", "")
     return folder if folder.startswith("/") and os.path.isdir(folder) else session_identity.get_working_folder()
 
 
 def _handle_turn_end(home: CommHome, caller: SessionIdentity, call: _HookInvocation) -> bool:
     """Run the Stop hook's decision (see `turn_end`). Return True if the agent was told to continue its turn."""
-    from sot_tui.agents.sessions import handle_links  # noqa: PLC0415  (as above)
-    from sot_tui.comm.registry import RegistryReadFailed  # noqa: PLC0415  (as above)
-    from sot_tui.hooks import turn_end  # noqa: PLC0415  (as above)
-    from sot_tui.identity import entry_updates, turns  # noqa: PLC0415  (as above)
-
     registry_unreadable = bool(caller.name) and isinstance(caller.registry_snapshot, RegistryReadFailed)
     if entry_updates.get_own_registry_entry(caller) is None and not registry_unreadable:
         turns.record_turn_end(home, caller.self_file)
@@ -582,8 +539,6 @@ def _handle_turn_end(home: CommHome, caller: SessionIdentity, call: _HookInvocat
 
 def _will_engine_queue_mail_notice(home: CommHome, call: _HookInvocation) -> bool:
     """Return whether the engine will tell the agent about new mail with a queued prompt, so this hook need not."""
-    from sot_tui.client import hook_to_engine  # noqa: PLC0415  (as above)
-
     if call.event != "stop-gently" or not catalog.get_agent_definition(call.agent).shows_blocked_stop:
         return False
     engine_environ = hook_to_engine.find_engine_environ_for_process(home.procs.pid(), os.environ)
@@ -606,16 +561,12 @@ def _deny_subagent_mail(payload: HookInput) -> None:
 
     This works even if there is no message folder, or the session is not registered.
     """
-    from sot_tui.hooks import refusals, subagent  # noqa: PLC0415  (as above)
-
     reason = subagent.subagent_denial_reason(payload)
     if reason:
         _print_json_line(refusals.deny_call(reason))
 
 
 def _deny_unanswerable_question(payload: HookInput) -> bool:
-    from sot_tui.hooks import refusals  # noqa: PLC0415  (as above)
-
     denial = refusals.deny_question(payload, os.environ)
     if denial:
         _print_json_line(denial)
@@ -628,13 +579,9 @@ def _greet_and_register_session(home: CommHome, caller: SessionIdentity, call: _
     Only a session that runs in the dashboard, or was registered before, gets them. A session keeps its address when its
     context is compacted or cleared (CAS-02).
     """
-    from sot_tui.identity import start  # noqa: PLC0415  (as above)
-
     joined = start.join_at_start(home, caller, os.environ, caller.project.folder, call.input.get_str("source"))
     briefing = ""
     if caller.row or joined.handle:
-        from sot_tui.hooks import task_briefing  # noqa: PLC0415  (as above)
-
         briefing = task_briefing.build_own_briefing(home, os.environ, call.agent, joined.handle)
     text = "".join(f"{line}\n" for line in joined.lines) + briefing
     if text:

@@ -4,29 +4,24 @@ The settings belong to the user: a file that does not parse strictly is left alo
 path of its backup. An agent without a config folder is skipped unless `--agent` names it.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Callable
 from functools import partial
+from typing import Any
+lazy from difflib import unified_diff
 
 from sot_tui.agents.catalog import WITH_HOOKS
 from sot_tui.agents.definition import HOOK, HookSpec
 from sot_tui.base import options, paths
 from sot_tui.base.errors import ExitCode, SotError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.plurals import pluralize
 from sot_tui.base.program import require_permanent_install
 from sot_tui.cli.shared.console import print_json, print_result, report_failure, report_usage_error, write_stdout
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.hooks import disabled_hooks, hook_entries, install_targets, settings as hook_settings, skills, status_line
+from sot_tui.hooks.install_targets import InstallTarget
 from sot_tui.hooks.skills import SkillFileState
 from sot_tui.notify import settings
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from typing import Any
-
-    from sot_tui.hooks.install_targets import InstallTarget
 
 USAGE = """\
 Examples:
@@ -310,8 +305,6 @@ def _print_diff(home: CommHome, target: InstallTarget, notify: bool, *, usage: b
 
 
 def _format_diff(path: str, before: bytes | None, after: bytes) -> str:
-    from difflib import unified_diff  # noqa: PLC0415  (only `diff` needs it)
-
     old, new = (data.decode("utf-8", "replace").splitlines(keepends=True) for data in (before or b"", after))
     lines = unified_diff(old, new, path, f"{path} (after install)")
     return "".join(line if line.endswith("\n") else f"{line}\n\\ No newline at end of file\n" for line in lines)

@@ -4,15 +4,13 @@ It lists every path, whether or not it exists; every setting and duration variab
 the message folder's file system and lock manager. Nothing is created, locked or written.
 """
 
-from __future__ import annotations
-
 import os
 import sys
+from typing import Any
 
 from sot_tui.base import about, config, options, paths
 from sot_tui.base.clock import format_age, read_env_seconds
 from sot_tui.base.errors import ExitCode
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.cli.shared.console import print_json, print_stderr, report_usage_error, write_stdout
 from sot_tui.client import endpoints, topology
@@ -23,10 +21,7 @@ from sot_tui.keys.settings import format_actions, load_keymap
 from sot_tui.setup import probes, scripts
 from sot_tui.setup.doctor import daemon_checks
 from sot_tui.setup.doctor.finding import name_process
-
-if TYPE_CHECKING:
-    from typing import Any
-
+lazy from sot_tui.notify.notifier_status import read_notifier_status
 
 USAGE = """\
 Examples:
@@ -178,8 +173,6 @@ def _gather_script_status(home: CommHome) -> dict[str, Any]:
 
 
 def _gather_notifier_status(home: CommHome, settings: config.Config) -> dict[str, Any]:
-    from sot_tui.notify.notifier_status import read_notifier_status  # noqa: PLC0415  (slow to import, and not needed for a usage error)
-
     status = read_notifier_status(home, os.environ, settings)
     server = status.server
     last = status.last

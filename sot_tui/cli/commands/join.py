@@ -1,7 +1,5 @@
 """`sot-tui join`: register this session under an address for messages (VRB-02 to VRB-05)."""
 
-from __future__ import annotations
-
 import os
 
 from sot_tui.base import options

@@ -1,7 +1,5 @@
 """`sot-tui leave`: unregister this session, or remove a dead session's registry entry (VRB-12, VRB-13)."""
 
-from __future__ import annotations
-
 import os
 
 from sot_tui.base import options, user_input

@@ -1,26 +1,22 @@
 """`sot-tui list`: list every registered agent, live or stale, with its status, and mark this session."""
 
-from __future__ import annotations
-
 import os
 
 from sot_tui.base import options, program
 from sot_tui.base.errors import ExitCode
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.cli.commands.machines import listings
 from sot_tui.cli.commands.machines.survey import MultiMachineQuery
 from sot_tui.cli.shared import fleet_snapshot
 from sot_tui.cli.shared.console import is_script, print_json, report_failure, report_usage_error, write_stdout
 from sot_tui.cli.shared.text_listing import TextListing
 from sot_tui.comm import registry
-from sot_tui.comm.home import get_current_comm_home
+from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.comm.registry import RegistryReadFailed
 from sot_tui.fleet.reading.current import read_fleet
 from sot_tui.identity import session_identity, user_check
-
-if TYPE_CHECKING:
-    from sot_tui.client.machines.stored import RemoteMachine
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.cli.commands.worktree.changes import add_git_status_to_agents_json
+lazy from sot_tui.client.machines.stored import RemoteMachine
+lazy from sot_tui.fleet import as_json
 
 USAGE = """\
 Examples:
@@ -91,9 +87,6 @@ def _print_remote_agents_only(home: CommHome, remote: MultiMachineQuery, *, as_j
 
 def _print_all_agents_as_json(home: CommHome, me: str, remote: MultiMachineQuery) -> ExitCode:
     """Print all agents as JSON, in the dashboard's order."""
-    from sot_tui.cli.commands.worktree.changes import add_git_status_to_agents_json  # noqa: PLC0415  (as above)
-    from sot_tui.fleet import as_json  # noqa: PLC0415  (the text listing does not need it)
-
     fleet = fleet_snapshot.read_all_agent_states(home)
     if fleet is None:
         return ExitCode.FAILED

@@ -4,8 +4,6 @@ It follows the protocol's steps for taking over a dead holder's lock, instead of
 may be alive is never cleared.
 """
 
-from __future__ import annotations
-
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode
 from sot_tui.cli.shared.console import print_result, report_failure, report_usage_error

@@ -1,13 +1,12 @@
 """`sot-tui needs`: list the requests waiting for the user, with their ids, full text and choices."""
 
-from __future__ import annotations
-
 import os
+from collections.abc import Iterator
+from typing import Any
 
 from sot_tui.agents.channels import blanks
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.cli.commands.machines import listings
 from sot_tui.cli.commands.machines.survey import MultiMachineQuery
@@ -25,12 +24,7 @@ from sot_tui.client.local_engine import BRIEF_SECS, NO_ENGINE, LocalEngineClient
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.fleet import needs
 from sot_tui.fleet.terminals import HELD_ADVICE
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from typing import Any
-
-    from sot_tui.client.machines.stored import RemoteMachine
+lazy from sot_tui.client.machines.stored import RemoteMachine
 
 USAGE = """\
 Examples:

@@ -4,20 +4,20 @@ The hook's input on stdin becomes one event. The daemon has 250 ms to accept it;
 once. The hook must never fail, so the exit code is 0 except for usage errors.
 """
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
+lazy import signal
 
 from sot_tui.base import options as command_line, user_input
 from sot_tui.base.errors import ExitCode
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.cli.shared.console import print_stderr, report_failure, report_usage_error, write_stdout
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.notify import event as events, hook, settings
-
-if TYPE_CHECKING:
-    from sot_tui.notify.socket_lines import NotifyRequestFrame
+lazy from sot_tui.cli.shared import phone_answers
+lazy from sot_tui.notify import background_work, decide, decision_log, quiet, sample_push, sender
+lazy from sot_tui.notify.delivery import PushDeliveryContext, push_and_log_event
+lazy from sot_tui.notify.sender import PushSender
+lazy from sot_tui.notify.socket_lines import NotifyRequestFrame, submit_to_notify_daemon
 
 USAGE = """\
 Examples:
@@ -63,8 +63,6 @@ def main(argv: list[str]) -> int:
     if argv == ["test"]:
         return _send_test_push(get_current_comm_home())
     if argv[:1] == ["answers"]:
-        from sot_tui.cli.shared import phone_answers  # noqa: PLC0415  (a hook does not need it)
-
         return phone_answers.main(argv[1:])
     options = parse_notify_options(argv, USAGE)
     if isinstance(options, str):
@@ -127,8 +125,6 @@ def _parse_input_and_send_push(
     `data` is None if stdin has not been read yet. `target` is None in a dry run, and where only the daemon knows the
     topic.
     """
-    from sot_tui.notify.socket_lines import NotifyRequestFrame  # noqa: PLC0415  (not needed when pushes are not configured)
-
     try:
         harness = hook.validate_agent_name(options.harness)
         payload = hook.parse_notify_hook_payload(_read_stdin() if data is None else data, harness)
@@ -146,8 +142,6 @@ def _parse_input_and_send_push(
     if _detect_and_log_background_work(home, options, payload, event):
         return
     if not options.dry_run:
-        from sot_tui.notify.socket_lines import submit_to_notify_daemon  # noqa: PLC0415  (a dry run does not contact the daemon)
-
         if submit_to_notify_daemon(frame, settings.get_notify_socket_path(os.environ), home.clock):
             return
         if target is None:
@@ -181,8 +175,6 @@ def _detect_and_log_background_work(
             home.disk.unlink(seen_path)
     if event.kind != events.COMPLETION or not payload.background:
         return False
-    from sot_tui.notify import background_work, decide, decision_log  # noqa: PLC0415  (most turns leave nothing running)
-
     if not background_work.has_background_work(home, seen_path, payload):
         return False
     decision_log.append_decision_log_entry(
@@ -195,9 +187,6 @@ def _send_push_without_daemon(
     home: CommHome, options: NotifyOptions, target: settings.PushTarget | None, frame: NotifyRequestFrame
 ) -> None:
     """Send the push notification from this process, without a model-written summary or session labels."""
-    # Imported only when the daemon did not take the event.
-    from sot_tui.notify.delivery import PushDeliveryContext, push_and_log_event  # noqa: PLC0415
-
     host = settings.short_host_name(home)
     base = options.state_base or settings.notify_state_dir(os.environ)
     if target is None:
@@ -206,9 +195,6 @@ def _send_push_without_daemon(
             frame,
         )
         return
-    from sot_tui.notify import quiet  # noqa: PLC0415  (a dry run ignores quiet hours)
-    from sot_tui.notify.sender import PushSender  # noqa: PLC0415
-
     send = PushSender.with_shared_rate_limit(home, base, target, host).send
     held_pushes = quiet.open_held_push_queue(home, os.environ, base)
     push_and_log_event(
@@ -238,8 +224,6 @@ def _send_test_push(home: CommHome) -> int:
         return report_failure(
             "sot-tui notify: no ntfy URL configured: set STEWARD_NTFY_URL, or STEWARD_NTFY_URL_FILE to a file with it"
         )
-    from sot_tui.notify import sample_push, sender  # noqa: PLC0415  (a hook does not need it)
-
     sent, logged, limited = sample_push.send_test_push(home, os.environ, target)
     if not logged:
         print_stderr("sot-tui notify: the decision log could not be written")
@@ -266,7 +250,5 @@ def _read_stdin() -> bytes:
 
 def _exit_process_after_timeout() -> None:
     """Start a timer that exits this process with 0 after `TOTAL_SECS`, because a hanging hook blocks its agent."""
-    import signal  # noqa: PLC0415  (only a hook that delivers needs it)
-
     signal.signal(signal.SIGALRM, lambda *_: os._exit(ExitCode.OK))
     signal.alarm(TOTAL_SECS)

@@ -4,26 +4,25 @@ On a stop signal it finishes the accepted events, within a time limit. It refuse
 because it would accept events and then lose them.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Callable
 from functools import partial
+lazy import signal
+lazy from threading import Event, Event as Flag, Thread
 
 from sot_tui.base import preload
 from sot_tui.base.errors import ExitCode, SotError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.cli.commands.notify import parse_notify_options
 from sot_tui.cli.shared.console import print_stderr, report_failure, report_usage_error, write_stdout
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.notify import settings
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from threading import Event
-
-    from sot_tui.notify.decide import PushNotification
-    from sot_tui.notify.decision_log import PushSendResult
-    from sot_tui.notify.quiet import HeldPushQueue
+lazy from sot_tui.client.local_engine import BRIEF_SECS, LocalEngineClient
+lazy from sot_tui.notify import delivery, engine_pushes, listening_socket, quiet, running_senders as records, server
+lazy from sot_tui.notify.decide import PushNotification
+lazy from sot_tui.notify.decision_log import PushSendResult
+lazy from sot_tui.notify.phone import switch
+lazy from sot_tui.notify.quiet import HeldPushQueue
+lazy from sot_tui.notify.sender import PushSender
 
 USAGE = """\
 Examples:
@@ -56,9 +55,6 @@ def _will_daemon_notify_about_dialog(home: CommHome, target: settings.PushTarget
 
     That is true only if it goes to the same ntfy topic as `target`. The engine's notification has answer buttons.
     """
-    from sot_tui.client.local_engine import BRIEF_SECS, LocalEngineClient  # noqa: PLC0415
-    from sot_tui.notify.phone import switch  # noqa: PLC0415  (only needed once the server runs)
-
     try:
         is_on = bool(switch.read_phone_answer_settings(home, os.environ, target))
         if not is_on:
@@ -70,12 +66,6 @@ def _will_daemon_notify_about_dialog(home: CommHome, target: settings.PushTarget
 
 
 def _run_push_server(home: CommHome, base: str, target: settings.PushTarget | None) -> int:
-    import signal  # noqa: PLC0415  (only needed once the server runs)
-    from threading import Event as Flag, Thread  # noqa: PLC0415
-
-    from sot_tui.notify import delivery, listening_socket, quiet, running_senders as records, server  # noqa: PLC0415
-    from sot_tui.notify.sender import PushSender  # noqa: PLC0415
-
     preload.import_reachable_modules(__name__)
     host = settings.short_host_name(home)
     send = None if target is None else PushSender.with_shared_rate_limit(home, base, target, host).send
@@ -116,8 +106,6 @@ def _send_quiet_hours_digests(
     gate: HeldPushQueue, host: str, send: Callable[[PushNotification], PushSendResult], stopped: Event
 ) -> None:
     """Send a digest of held notifications whenever quiet hours end, until `stopped` is set."""
-    from sot_tui.notify import engine_pushes, quiet  # noqa: PLC0415  (as above)
-
     pause = 0.0
     failures = 0
     while not stopped.wait(pause):

@@ -5,8 +5,6 @@ bytes read, and written only if all were printed. Agents truncate long output, s
 the cursor advances only past that page.
 """
 
-from __future__ import annotations
-
 import os
 
 from sot_tui.base import options, paths
@@ -17,6 +15,8 @@ from sot_tui.cli.shared.console import print_result, print_stderr, report_failur
 from sot_tui.comm import frames, inbox, poll_pages, registry
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.identity import operators
+lazy from sot_tui.cli.shared import paged_poll
+lazy from sot_tui.fleet import unopened_mail
 
 USAGE = """\
 Examples:
@@ -81,8 +81,6 @@ def _print_messages(home: CommHome, handle: str, batch: inbox.UnreadMessageBatch
         return _print_next_page_of_messages(home, handle, batch, entries, max_bytes)
     write_stdout(b"".join(entries) or b"No new messages.\n")
     if operators.is_operator_handle(home, handle):
-        from sot_tui.fleet import unopened_mail  # noqa: PLC0415  (only needed for the user's own inbox)
-
         try:
             unopened_mail.record_messages_as_unopened(home, paths.tui_state_folder(os.environ), handle, batch)
         except UnreadableError as error:
@@ -91,16 +89,12 @@ def _print_messages(home: CommHome, handle: str, batch: inbox.UnreadMessageBatch
 
 
 def _is_run_by_agent(home: CommHome) -> bool:
-    from sot_tui.cli.shared import paged_poll  # noqa: PLC0415  (only long output needs it)
-
     return paged_poll.is_run_by_agent(home, os.environ)
 
 
 def _print_next_page_of_messages(
     home: CommHome, handle: str, batch: inbox.UnreadMessageBatch, entries: list[bytes], max_bytes: int
 ) -> ExitCode:
-    from sot_tui.cli.shared import paged_poll  # noqa: PLC0415  (as above)
-
     page = paged_poll.build_next_poll_page(home, os.environ, handle, batch.start, entries, max_bytes)
     write_stdout(page.text)
     if not paged_poll.save_read_position(home, os.environ, handle, batch.start, entries, page):

@@ -3,8 +3,6 @@
 The shell runs in the scratch folder `probe/<handle>/`, where `<handle>` is the shell's messaging address.
 """
 
-from __future__ import annotations
-
 import os
 
 from sot_tui.base import options

@@ -1,7 +1,5 @@
 """`sot-tui prompt`: give an agent a prompt, as if the user had typed it in its terminal."""
 
-from __future__ import annotations
-
 import os
 import time
 from contextlib import ExitStack
@@ -9,7 +7,6 @@ from contextlib import ExitStack
 from sot_tui.agents.prompts.prompt_file import read_prompt_file
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode, RefusedError, UsageError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.cli.commands.machines import remote_agents
 from sot_tui.cli.shared import agent_lookup, attaching, fleet_snapshot, lost_folder
@@ -18,10 +15,8 @@ from sot_tui.cli.shared.engine_start import start_service_for_person
 from sot_tui.client.local_engine import NO_ENGINE, LocalEngineClient
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.fleet.planned.conditions import StartCondition, format_condition, parse_condition
-
-if TYPE_CHECKING:
-    from sot_tui.client.machines.daemon_connection import RemoteDaemonConnection
-    from sot_tui.client.machines.stored import RemoteMachine
+lazy from sot_tui.client.machines.daemon_connection import RemoteDaemonConnection
+lazy from sot_tui.client.machines.stored import RemoteMachine
 
 USAGE = """\
 Examples:

@@ -5,24 +5,19 @@ plugin cannot ask the kernel who is listening, so this process asks on its behal
 makes before it waits for an answer.
 """
 
-from __future__ import annotations
-
 import gc
 import os
 import select
+from collections.abc import Callable
 from contextlib import suppress
+lazy from _socket import socket
 
 from sot_tui.agents.channels import plugin_errors
 from sot_tui.base import options, preload
 from sot_tui.base.errors import ExitCode
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.cli.shared.console import report_usage_error
 from sot_tui.client import hook_to_engine
 from sot_tui.comm.home import get_current_comm_home
-
-if TYPE_CHECKING:
-    from _socket import socket
-    from collections.abc import Callable
 
 USAGE = """\
 Examples:

@@ -4,8 +4,6 @@ A message to an agent in this machine's registry is delivered locally, as with `
 remote agents. A notice is not mail: it is published once to the connected clients and is not stored (RES-10).
 """
 
-from __future__ import annotations
-
 import os
 
 from sot_tui.base import options

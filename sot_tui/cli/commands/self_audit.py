@@ -1,7 +1,5 @@
 """`sot-tui self-audit`: find sessions whose identity file names another project than their terminal (VRB-06)."""
 
-from __future__ import annotations
-
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode
 from sot_tui.cli.shared.console import print_json, print_stderr, report_failure, write_stdout

@@ -1,12 +1,9 @@
 """`sot-tui send`: send a message to one agent or to all (VRB-07, DEL-11, RES-01, RES-02)."""
 
-from __future__ import annotations
-
 import os
 
 from sot_tui.base import options, paths, text_encoding, user_input
 from sot_tui.base.errors import ExitCode, RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.cli.shared import addressing, lost_folder
 from sot_tui.cli.shared.caller import identify_caller
 from sot_tui.cli.shared.console import print_result, print_stderr, report_failure, report_usage_error
@@ -14,9 +11,7 @@ from sot_tui.client import routes
 from sot_tui.comm import names, registry
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.identity import handle_spelling, session_identity
-
-if TYPE_CHECKING:
-    from sot_tui.identity.session_identity import SessionIdentity
+from sot_tui.identity.session_identity import SessionIdentity
 
 USAGE = """\
 Examples:

@@ -3,8 +3,6 @@
 It only writes and removes that file. It never calls the service manager, but prints the command for the user to run.
 """
 
-from __future__ import annotations
-
 import os
 
 from sot_tui.base import options

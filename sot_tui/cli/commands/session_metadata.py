@@ -4,8 +4,6 @@ The output is always one JSON line, for other programs. It writes no files and d
 stored metadata cannot be read safely, it is reported as unavailable, never as missing.
 """
 
-from __future__ import annotations
-
 import os
 
 from sot_tui.base import options, user_input

@@ -1,7 +1,5 @@
 """`sot-tui session-start`: register a session as it starts, and print its address (CAS-02, CAS-03)."""
 
-from __future__ import annotations
-
 import os
 
 from sot_tui.base import options

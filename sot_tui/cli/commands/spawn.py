@@ -1,13 +1,10 @@
 """`sot-tui spawn`: ask the daemon to start an agent in a project (NAM-13 to NAM-17, docs/reference/socket.md)."""
 
-from __future__ import annotations
-
 import os
 
 from sot_tui.agents import catalog
 from sot_tui.base import options, user_input
 from sot_tui.base.errors import ExitCode, RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.cli.commands.machines import remote_spawn
 from sot_tui.cli.shared import attaching, lost_folder
 from sot_tui.cli.shared.caller import identify_caller
@@ -23,12 +20,10 @@ from sot_tui.cli.shared.engine_start import start_service_for_person
 from sot_tui.cli.shared.person import is_read_by_person
 from sot_tui.client.local_engine import NOT_A_PERSON, EngineRefusal
 from sot_tui.comm import names
-from sot_tui.comm.home import get_current_comm_home
+from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.spawn import spawning
-
-if TYPE_CHECKING:
-    from sot_tui.client.machines.stored import RemoteMachine
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.cli.shared.planned import command
+lazy from sot_tui.client.machines.stored import RemoteMachine
 
 USAGE = """\
 Examples:
@@ -100,8 +95,6 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
     if args.has_option(*_READING) and not args.has_option("--tasks"):
         return report_usage_error(USAGE, f"comm-spawn.sh: {', '.join(_READING)} need --tasks")
     if args.has_option(*_PLANNING):
-        from sot_tui.cli.shared.planned import command  # noqa: PLC0415  (an ordinary start does not need it)
-
         try:
             return command.plan_tasks(home, args, request, machine)
         except EngineRefusal as refused:

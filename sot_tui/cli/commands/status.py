@@ -6,8 +6,6 @@ A daemon can run this command on an agent's behalf, with the agent's address in 
 only from a child process of `sotd`, and only for the events `dialog` and `resumed` (WRK-12).
 """
 
-from __future__ import annotations
-
 import os
 
 from sot_tui.agents.sessions import handle_links

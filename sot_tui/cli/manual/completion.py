@@ -5,8 +5,6 @@ is one candidate per line, with a description after a tab; `:files` and `:folder
 Nothing is written to disk.
 """
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 

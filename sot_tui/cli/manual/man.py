@@ -1,7 +1,5 @@
 """`sot-tui man`: the man page for `sot-tui` and `sotd`. The wheel includes the same page in `share/man`."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

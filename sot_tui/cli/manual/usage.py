@@ -4,14 +4,12 @@ In those lines a lower-case word is literal, an upper-case word is a placeholder
 directly follows it.
 """
 
-from __future__ import annotations
-
 import ast
 import os
 import re
 from importlib import import_module
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.cli import dispatch
 
 _OPTION = re.compile(r"(?<![\w-])(--?[a-z][a-z-]*)(?: ('[^']*'|@?\w[\w:.|-]*))?")

@@ -1,9 +1,7 @@
 """`sot-tui list` for a person at a terminal: the dashboard's lines, each after the name that commands take."""
 
-from __future__ import annotations
-
+from collections.abc import Sequence
 from itertools import groupby
-from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import ExitCode
 from sot_tui.base.json_values import JsonDecodingError
@@ -27,14 +25,10 @@ from sot_tui.screens.list.arranging import AgentListRow, ListRowKind, name_secti
 from sot_tui.screens.list.entry_text import collect_entry_text, has_size
 from sot_tui.screens.list.rows.parts import EntryAppearance
 from sot_tui.screens.widgets.lines import StyledTextSpan
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.client.machines.daemon_connection import RemoteDaemonConnection
-    from sot_tui.client.machines.stored import RemoteMachine
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.window_state import DashboardState
+lazy from sot_tui.client.machines.daemon_connection import RemoteDaemonConnection
+lazy from sot_tui.client.machines.stored import RemoteMachine
+lazy from sot_tui.fleet.overview import AgentListEntry
+lazy from sot_tui.screens.window_state import DashboardState
 
 Row = tuple[StyledTextSpan, ...]
 

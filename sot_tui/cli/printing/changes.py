@@ -1,16 +1,10 @@
 """Lays out a review's diff as rows, much as `git diff` prints one. No I/O."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from sot_tui.base.text import sanitize_line
 from sot_tui.git import diff, summary
 from sot_tui.screens.widgets.lines import StyledTextSpan
-
-if TYPE_CHECKING:
-    from sot_tui.git.reviews.values import FileDiff, ReviewDiff
-    from sot_tui.screens.results.page import PageRow
+lazy from sot_tui.git.reviews.values import FileDiff, ReviewDiff
+lazy from sot_tui.screens.results.page import PageRow
 
 _STYLE_OF_SIGN = {diff.ADDED: "added", diff.REMOVED: "removed"}
 

@@ -1,21 +1,15 @@
 """Writes rows of the dashboard's spans to a terminal, in the terminal's own colours."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import signal
 import subprocess
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from sot_tui.base.text import sanitize_line
 from sot_tui.cli.shared.console import write_styled_stdout
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
-
-    from sot_tui.screens.widgets.lines import StyledTextSpan
+lazy from sot_tui.screens.widgets.lines import StyledTextSpan
 
 _SGR_CODES = {
     "strong": "1",

@@ -1,23 +1,20 @@
 """Gives the dashboard's code one state of each machine to draw from, without a window or an engine."""
 
-from __future__ import annotations
-
 import os
-from typing import TYPE_CHECKING, Any, cast
+from collections.abc import Callable
+from typing import Any, cast
 
 from sot_tui.base import config, paths
 from sot_tui.cli.shared import fleet_snapshot
-from sot_tui.engine.client import ReadConversationPage, SearchMail, TerminalUnavailable
+from sot_tui.engine.client import Command, ReadConversationPage, SearchMail, TerminalUnavailable
 from sot_tui.keys.settings import load_keymap
 from sot_tui.screens import actions
 from sot_tui.screens.window_state import DashboardState
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.engine.client import Command
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.engine.history.service import read_conversation_page
+lazy from sot_tui.engine.mail.search import search_next_mail_chunk
+lazy from sot_tui.engine.mail.user_store import UserMailStore
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 
 class SnapshotClient:
@@ -35,10 +32,6 @@ class SnapshotClient:
         return lambda: None
 
     async def run_command[T](self, command: Command[T]) -> T:
-        from sot_tui.engine.history.service import read_conversation_page  # noqa: PLC0415  (`list` reads nothing)
-        from sot_tui.engine.mail.search import search_next_mail_chunk  # noqa: PLC0415  (as above)
-        from sot_tui.engine.mail.user_store import UserMailStore  # noqa: PLC0415  (as above)
-
         request: Any = command
         if isinstance(request, ReadConversationPage):
             return cast("T", read_conversation_page(request))

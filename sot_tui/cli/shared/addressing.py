@@ -1,18 +1,15 @@
 """Turns the recipient that was typed for `send` or `ask` into the address to file under."""
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import registry
 from sot_tui.fleet.queries import recipients
 from sot_tui.identity import operators
-
-if TYPE_CHECKING:
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.client.local_engine import BRIEF_SECS, LocalEngineClient
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.fleet.planned.siblings import find_own_task
 
 USER_UNREACHABLE = "nobody is there: neither a dashboard nor the background service runs; nothing was sent"
 EXCHANGE_ENDED = (
@@ -39,16 +36,12 @@ def resolve_address(home: CommHome, snapshot: registry.Registry, target: str) ->
 def _has_exchange_ended(home: CommHome, handle: str) -> bool:
     if not os.environ.get("SOT_WORKSPACE_ID"):
         return False
-    from sot_tui.fleet.planned.siblings import find_own_task  # noqa: PLC0415  (only needed in our terminals)
-
     task = find_own_task(home, os.environ)
     return task is not None and handle.lower() in map(str.lower, task.own.ended_exchanges)
 
 
 def _ask_engine_to_join_user(home: CommHome) -> bool:
     """Return whether the user's address is live now. A machine that has never had a dashboard has none until then."""
-    from sot_tui.client.local_engine import BRIEF_SECS, LocalEngineClient  # noqa: PLC0415  (most messages need no daemon)
-
     with suppress(RefusedError):
         return bool(LocalEngineClient(home, os.environ, BRIEF_SECS).send_request("tui.person", join=True).get("live"))
     return False

@@ -1,13 +1,11 @@
 """What comes before a verb that an agent runs, which may be inside its sandbox, or outside with our approval."""
 
-# ruff: noqa: PLC0415  (most commands need none of these imports)
-
-from __future__ import annotations
-
 import os
 
 from sot_tui.agents.talk import trusted_program
 from sot_tui.comm.home import get_current_comm_home
+lazy from sot_tui.cli.shared.sandbox_failure import explain_failure_in_sandbox
+lazy from sot_tui.identity.server_thread import prepare_subcommand_environment
 
 _TALK_VERBS = ("poll", "status", "send", "ask", "answer", "join", "plan", "review", "context", "show")
 """Those that a sandbox can keep from working."""
@@ -18,8 +16,6 @@ def prepare(verb: str) -> None:
     if verb == "poll":
         drop_writable_folders_from_path()
     if os.environ.get("CODEX_THREAD_ID"):  # it may have the environment of a shared server
-        from sot_tui.identity.server_thread import prepare_subcommand_environment
-
         prepare_subcommand_environment(get_current_comm_home(), os.environ, verb)
 
 
@@ -38,6 +34,4 @@ def explain_certain_failure(args: list[str]) -> str | None:
     folder = home.path if os.path.exists(home.path) else os.path.dirname(home.path)
     if os.access(folder, os.W_OK) or not os.path.exists(folder):
         return None
-    from sot_tui.cli.shared.sandbox_failure import explain_failure_in_sandbox
-
     return explain_failure_in_sandbox(home, os.environ, args)

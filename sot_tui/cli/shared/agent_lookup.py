@@ -1,22 +1,17 @@
 """Resolves an agent name from the command line to the agent and its working folder."""
 
-from __future__ import annotations
-
 import os
+from collections.abc import Callable, Sequence
 
 from sot_tui.base.errors import RefusedError, UsageError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.cli.shared import fleet_snapshot, lost_folder
 from sot_tui.cli.shared.console import print_stderr
 from sot_tui.fleet.queries import agent_names
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from sot_tui.client.machines.stored import RemoteMachine
-    from sot_tui.comm.home import CommHome
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.cli.commands.machines import on_machine, remote_agents
+lazy from sot_tui.client.machines.stored import RemoteMachine
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 
 def resolve_agent(home: CommHome, fleet: Fleet, query: str, *, first: bool = False) -> AgentView:
@@ -63,8 +58,6 @@ def run_on_agents_machine(
             qualified = [name for name in qualified if not find_matching_agents(home, fleet, name.removeprefix("@"))]
     if not qualified:
         return None
-    from sot_tui.cli.commands.machines import on_machine, remote_agents  # noqa: PLC0415  (slow to import)
-
     split = {name: remote_agents.split_name_and_machine(home, name, None) for name in names}
     machine, *others = {machine for _, machine in split.values()}
     if others:

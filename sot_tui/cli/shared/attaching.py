@@ -1,24 +1,19 @@
 """The `--attach` option of the commands that give a prompt or a task. Failures raise RefusedError."""
 
-from __future__ import annotations
-
 import os
 
 from sot_tui.agents import catalog
 from sot_tui.agents.prompts import syntax
 from sot_tui.agents.prompts.attachments import AttachmentStore
 from sot_tui.base.errors import RefusedError, UsageError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.cli.commands.machines import remote_agents
 from sot_tui.cli.shared.console import print_stderr
 from sot_tui.client.local_engine import LocalEngineClient
 from sot_tui.comm.home import get_current_comm_home
-
-if TYPE_CHECKING:
-    from sot_tui.base.options import ParsedArgs
-    from sot_tui.client.machines.daemon_connection import RemoteDaemonConnection
-    from sot_tui.client.machines.stored import RemoteMachine
+lazy from sot_tui.base.options import ParsedArgs
+lazy from sot_tui.client.machines.daemon_connection import RemoteDaemonConnection
+lazy from sot_tui.client.machines.stored import RemoteMachine
 
 ATTACH = "--attach"
 

@@ -1,15 +1,10 @@
 """Identifies the agent session that runs a subcommand. Kept apart from `console`, because it is slow to import."""
 
-from __future__ import annotations
-
 import os
 
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.cli.shared.console import ERR, print_stderr
 from sot_tui.identity import operators, session_identity
-
-if TYPE_CHECKING:
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 
 def identify_caller(

@@ -1,8 +1,7 @@
 """For the worktree subcommands: prints the output of a project's commands, escaped, and names its missing settings."""
 
-from __future__ import annotations
-
 from contextlib import suppress
+lazy import signal
 
 from sot_tui.base.errors import SotError
 from sot_tui.cli.shared.console import print_stderr, quote_on_stderr
@@ -19,8 +18,6 @@ class CommandOutputForwarder:
         self._buffer = b""
 
     def __enter__(self) -> CommandOutputForwarder:  # noqa: PYI034  (typing is not imported here)
-        import signal  # noqa: PLC0415  (slow to import)
-
         for signum in (signal.SIGTERM, signal.SIGHUP):
             if signal.getsignal(signum) is signal.SIG_DFL:
                 signal.signal(signum, signal.default_int_handler)

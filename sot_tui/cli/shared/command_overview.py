@@ -1,7 +1,5 @@
 """The output of `sot-tui --help` and `--help-all`: the commands, grouped by task."""
 
-from __future__ import annotations
-
 _EVERYDAY = {
     "Start agents": "setup spawn plan",
     "Follow and answer them": "list needs answer prompt",

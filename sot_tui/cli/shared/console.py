@@ -7,13 +7,13 @@ The protocol's messages name its `comm-*.sh` scripts. Scripts and pipes get them
 `sot-tui` command at a terminal gets the names of commands instead.
 """
 
-from __future__ import annotations
-
 import os
 
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode, StdoutWriteError
 from sot_tui.base.text import sanitize_for_stderr, sanitize_for_stdout
+lazy from sot_tui.base.jsonline import encode_strict_json
+lazy from sot_tui.setup.scripts import SCRIPTS
 
 OUT = 1
 ERR = 2
@@ -56,8 +56,6 @@ def name_typed_commands(message: str) -> str:
     speaker, colon, rest = message.partition(": ")
     if "comm-" not in message and speaker != "sot-tui":
         return message
-    from sot_tui.setup.scripts import SCRIPTS  # noqa: PLC0415  (only needed for such a message)
-
     if colon and speaker in {"sot-tui", *SCRIPTS}:
         message = f"sot-tui {_typed_command}: {rest}"
     for script, verb in SCRIPTS.items():
@@ -95,8 +93,6 @@ def print_result(line: str) -> None:
 
 def print_json(value: object) -> None:
     """Print a value as one strict JSON document. Raises StdoutWriteError if it cannot be written in full."""
-    from sot_tui.base.jsonline import encode_strict_json  # noqa: PLC0415  (only needed for --json)
-
     write_stdout(encode_strict_json(value))
 
 

@@ -1,7 +1,5 @@
 """`sot-tui worktree-clean --caches`: free the disk space of check folders, caches and removed agents' recordings."""
 
-from __future__ import annotations
-
 import os
 
 from sot_tui.base import user_input

@@ -1,18 +1,14 @@
 """Starts the background service for a command that needs it. The service exits after a minute without work."""
 
-from __future__ import annotations
-
 import os
 
 from sot_tui.base import runner
 from sot_tui.base.errors import RefusedError, describe_error
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.cli.shared.console import is_typed_at_terminal
 from sot_tui.client.local_engine import LocalEngineClient
 from sot_tui.identity import user_check
-
-if TYPE_CHECKING:
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.setup import services
 
 _START_SECS = 90.0
 
@@ -39,8 +35,6 @@ def start_service_in_fresh_home(home: CommHome) -> None:
 
 
 def _start_service() -> None:
-    from sot_tui.setup import services  # noqa: PLC0415  (usually the service runs)
-
     sotd = services.find_sotd_executable()
     if not sotd:
         return

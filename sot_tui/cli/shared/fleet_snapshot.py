@@ -1,20 +1,15 @@
 """Reads a one-off snapshot of all agents for a subcommand. `fleet.as_json` defines its `--json` form."""
 
-from __future__ import annotations
-
 import os
 
 from sot_tui.base import config
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.cli.shared.console import print_stderr
 from sot_tui.comm.registry import RegistryReadFailed, read_registry
 from sot_tui.fleet.from_registry import REGISTRY_UNREADABLE
 from sot_tui.fleet.reading.current import read_fleet
 from sot_tui.fleet.user_marks import UserMarks, UserPreferencesFile
-
-if TYPE_CHECKING:
-    from sot_tui.comm.home import CommHome
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 
 def read_all_agent_states(home: CommHome) -> Fleet | None:

@@ -1,32 +1,24 @@
 """Tells the way back when a command names a worktree that has been deleted. Usually it costs one `stat`."""
 
-from __future__ import annotations
-
 import os
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.cli.shared.console import print_stderr
-
-if TYPE_CHECKING:
-    from sot_tui.comm.registry import Registry
-    from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.comm.registry import Registry
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.git.outcomes import way_back
 
 
 def describe_folder(folder: str) -> str | None:
     """Name the branch of a deleted worktree, and say how to get that back. None for any other folder."""
     if not folder or os.path.isdir(folder):
         return None
-    from sot_tui.git.outcomes import way_back  # noqa: PLC0415  (slow to import)
-
     way = way_back.find_way_back(os.path.abspath(folder))
     return way.describe_with_branch() if way else None
 
 
 def describe_name(name: str) -> str | None:
     """Like `describe_folder`, for the name of a worktree in the current project."""
-    from sot_tui.git.outcomes import way_back  # noqa: PLC0415  (slow to import)
-
     way = way_back.find_way_back_by_name(name)
     return way.describe_with_branch() if way else None
 

@@ -3,19 +3,14 @@
 It detects whether the caller is an agent, and remembers how far it has read in a message that spans several pages.
 """
 
-from __future__ import annotations
+from collections.abc import Mapping, Sequence
 
 from sot_tui.agents import catalog, custom_agents
 from sot_tui.base import processes
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import cursor, poll_pages
+from sot_tui.comm.poll_pages import PollOutputPage
 from sot_tui.identity import announced_mail, scratch
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.comm.poll_pages import PollOutputPage
+lazy from sot_tui.comm.home import CommHome
 
 
 def is_run_by_agent(home: CommHome, environ: Mapping[str, str]) -> bool:

@@ -3,8 +3,6 @@
 This is no permission check. That is `identity/user_check.py`.
 """
 
-from __future__ import annotations
-
 import os
 
 from sot_tui.cli.shared.console import OUT, is_typed_at_terminal

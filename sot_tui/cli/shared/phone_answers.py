@@ -1,7 +1,5 @@
 """`sot-tui notify answers`: turn answering from a phone on or off. Only the user can turn it on."""
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 
@@ -15,6 +13,8 @@ from sot_tui.identity import user_check
 from sot_tui.notify import decision_log, engine_pushes, settings
 from sot_tui.notify.decide import INFO, PushNotification
 from sot_tui.notify.phone import switch
+lazy from sot_tui.notify import sender
+lazy from sot_tui.notify.phone import buttons, listener, offers
 
 SHARE_LOGIN = "--share-login"
 SECURITY_WARNING = """\
@@ -59,9 +59,6 @@ def main(argv: list[str]) -> int:
 
 
 def _enable_phone_answers(home: CommHome, target: settings.PushTarget | None, *, share_login: bool) -> None:
-    from sot_tui.notify import sender  # noqa: PLC0415  (HTTP is slow to import)
-    from sot_tui.notify.phone import buttons, listener, offers  # noqa: PLC0415  (as above)
-
     reason = user_check.explain_why_caller_is_not_user(home, os.environ, home.procs.pid())
     if reason:
         raise RefusedError(f"only a person may do this, and not this process: {reason}")

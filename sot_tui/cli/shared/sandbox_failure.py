@@ -3,18 +3,13 @@
 Left to run, it would blame its address or a read-only file, and name a remedy that does not help.
 """
 
-from __future__ import annotations
+from collections.abc import Mapping, Sequence
 
 from sot_tui.agents.sandboxes.interface import SANDBOX_VARIABLE
 from sot_tui.agents.talk.tools import SERVER, TOOLS, TOOLS_VARIABLE
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.client import endpoints
 from sot_tui.identity import session_identity
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
-
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 _SENDING_VERBS = ("send", "ask")
 

@@ -1,25 +1,19 @@
 """Asks the engine what it recognises on an agent's screen. Commands do not load the terminal emulator."""
 
-from __future__ import annotations
-
 import os
 
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.client import endpoints
 from sot_tui.fleet.explanation import StateExplanationLine
 from sot_tui.fleet.reading.current import TIMEOUT_SECS
-
-if TYPE_CHECKING:
-    from sot_tui.comm.home import CommHome
-    from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.client import client
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.fleet.agent_view import AgentView
 
 
 def fetch_screen_reasons(home: CommHome, host: str, agent: AgentView) -> list[StateExplanationLine]:
     """Return what matches on its screen, or why that is unknown. Empty unless it runs in one of our terminals."""
     if agent.row is None or agent.row.phase != "ready" or not agent.kind:
         return []
-    from sot_tui.client import client  # noqa: PLC0415  (only needed if an engine runs)
-
     endpoint = endpoints.find_running_engine(home, os.environ)
     if not endpoint:
         return _report_unknown("the background service is not running")

@@ -1,21 +1,15 @@
 """The part of `sot-tui list` that shows a planned task the other tasks of its list."""
 
-from __future__ import annotations
-
 import time
+from collections.abc import Sequence
 
 from sot_tui.base.errors import UnreadableError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.git.changed_paths import list_changed_paths
 from sot_tui.git.worktrees import join_names_with_limit
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.cli.shared.text_listing import TextListing
-    from sot_tui.fleet.planned.task_file import StoredTask
-    from sot_tui.fleet.planned.values import PlannedTask
+lazy from sot_tui.cli.shared.text_listing import TextListing
+lazy from sot_tui.fleet.planned.task_file import StoredTask
+lazy from sot_tui.fleet.planned.values import PlannedTask
 
 _GIT_SECS = 20.0
 """For all tasks together."""

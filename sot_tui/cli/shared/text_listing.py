@@ -14,37 +14,33 @@ A model gets one line for each agent, which needs no legend:
 A sandbox hides the engine and the other processes. A state is then marked as a last report, or as unknown.
 """
 
-from __future__ import annotations
-
 import os
 from functools import cached_property
+from typing import Any
 
 from sot_tui.agents import catalog
 from sot_tui.base.clock import format_age, parse_timestamp
 from sot_tui.base.jsonline import get_str
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line, sanitize_line_for_stdout
 from sot_tui.cli.shared import fleet_snapshot
 from sot_tui.comm import registry
+from sot_tui.comm.registry import Registry
 from sot_tui.fleet import labels
-from sot_tui.fleet.evidence import NONE, PROCESS, REGISTRY
+from sot_tui.fleet.evidence import NONE, PROCESS, REGISTRY, DerivedAgentState
 from sot_tui.fleet.notice_policy import find_stalled_mail
-from sot_tui.fleet.planned.values import STARTING_NOTE
+from sot_tui.fleet.planned.values import STARTING_NOTE, PlannedTask
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values.states import State
-
-if TYPE_CHECKING:
-    from typing import Any
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.comm.registry import Registry
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.evidence import DerivedAgentState
-    from sot_tui.fleet.planned.task_file import StoredTask
-    from sot_tui.fleet.planned.values import PlannedTask
-    from sot_tui.fleet.reading.stored_terminals import StoredAgent
-    from sot_tui.fleet.values.fleet import Fleet
-    from sot_tui.identity.session_identity import SessionIdentity
+lazy from sot_tui.cli.shared.sibling_list import format_sibling_tasks
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.lifecycle.phases import UNKNOWN_PHASE, Cause, Phase
+lazy from sot_tui.fleet.lifecycle.status import get_task_status, is_phase_unknown
+lazy from sot_tui.fleet.planned.siblings import find_own_task
+lazy from sot_tui.fleet.planned.task_file import StoredTask
+lazy from sot_tui.fleet.reading.stored_terminals import StoredAgent, read_stored_agents
+lazy from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.identity.session_identity import SessionIdentity
 
 _TERMINAL_HEADING = "Agents by address, machine and project (live: seen recently; stale: not):"
 _ADDRESS_ADVICE = "Ask the agent to run that. For Claude Code, run sot-tui setup and restart it."
@@ -91,8 +87,6 @@ class TextListing:
         if not self._registered:
             lines.append("  (none)")
         if siblings:
-            from sot_tui.cli.shared.sibling_list import format_sibling_tasks  # noqa: PLC0415  (slow to import)
-
             lines += format_sibling_tasks(self, siblings)
         others = [agent for agent in self._unregistered if agent not in sibling_agents]
         if others:
@@ -151,8 +145,6 @@ class TextListing:
     def _list_sibling_tasks(self) -> tuple[StoredTask, ...]:
         if not self._fleet.started_tasks:
             return ()
-        from sot_tui.fleet.planned.siblings import find_own_task  # noqa: PLC0415  (slow to import)
-
         task = find_own_task(self._home, os.environ)
         return task.siblings if task else ()
 
@@ -181,8 +173,6 @@ class TextListing:
 
     @cached_property
     def _stored_agents(self) -> dict[str, StoredAgent]:
-        from sot_tui.fleet.reading.stored_terminals import read_stored_agents  # noqa: PLC0415  (seldom needed)
-
         return read_stored_agents(self._home.disk, os.environ, self._fleet.host)
 
     # -- The lines -----------------------------------------------------------------------------------------------------
@@ -270,9 +260,6 @@ def _describe_phase(fleet: Fleet, agent: AgentView, now: float, *, is_for_model:
     """
     if not fleet.has_task_records:
         return ""
-    from sot_tui.fleet.lifecycle.phases import UNKNOWN_PHASE, Cause, Phase  # noqa: PLC0415  (slow to import)
-    from sot_tui.fleet.lifecycle.status import get_task_status, is_phase_unknown  # noqa: PLC0415  (as above)
-
     task = get_task_status(fleet, agent, now)
     if task is None:
         return UNKNOWN_PHASE if is_phase_unknown(fleet, agent) else ""

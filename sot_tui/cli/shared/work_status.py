@@ -1,12 +1,11 @@
 """Adds git's facts to a command's fleet. The engine reads them only while a dashboard is open."""
 
-from __future__ import annotations
-
 import os
 import time
+from collections.abc import Iterable
+lazy import threading
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.cli.shared import agent_lookup, fleet_snapshot
 from sot_tui.client.local_engine import NO_ENGINE, LocalEngineClient
 from sot_tui.comm import registry
@@ -15,12 +14,8 @@ from sot_tui.fleet.queries import agent_names
 from sot_tui.fleet.reading.current import read_fleet, update_engine
 from sot_tui.fleet.roster import get_roster
 from sot_tui.git import changes
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 _TIMEOUT_S = 10
 _THREADS = 4
@@ -28,8 +23,6 @@ _THREADS = 4
 
 def read_git_snapshots(folders: Iterable[str]) -> dict[str, changes.GitSnapshot]:
     """Read several folders at once, within one overall timeout. One that takes longer may be missing."""
-    import threading  # noqa: PLC0415  (few verbs need it)
-
     # The threads share one iterator, so each folder is read once.
     remaining = iter(set(folders))
     deadline = time.monotonic() + _TIMEOUT_S

@@ -7,25 +7,26 @@ The remote machine downloads the dependencies itself. Root is not needed: an exi
 replaced, and otherwise sot-tui gets its own virtualenv.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Iterator, Mapping
+from typing import NamedTuple
+lazy import base64
+lazy import hashlib
+lazy import io
+lazy import select
+lazy import zipfile
+lazy from importlib import metadata
 
 from sot_tui.base import about
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
 from sot_tui.client import client as wire, endpoints
 from sot_tui.client.machines import releases, ssh, stored
 from sot_tui.client.machines.daemon_connection import LOGIN_SECS, RemoteDaemonConnection
 from sot_tui.client.machines.status import MachineNeedsUpgrade, NotInstalledOnMachine
+from sot_tui.client.machines.stored import RemoteMachine
 from sot_tui.comm import names
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
-
-    from sot_tui.client.machines.stored import RemoteMachine
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 LOCATION = "~/.local/share/sot-tui"
 """Where a first installation goes on the other machine."""
@@ -152,8 +153,6 @@ def install_this_version(
 
     Raises RefusedError, or its subclass MachineUnreachable.
     """
-    import select  # noqa: PLC0415  (only needed here)
-
     name, wheel = build_wheel()
     command = " ".join(map(ssh.quote_for_login_shell, ("sh", "-c", " ".join(_SCRIPT.split()), "sh", name)))
     unsent = memoryview(wheel)
@@ -199,12 +198,6 @@ def _write_chunk_to_pipe(descriptor: int, data: memoryview) -> memoryview:
 
 def build_wheel() -> tuple[str, bytes]:
     """Return the file name and contents of a wheel with the running version. Raises RefusedError or OSError."""
-    import base64  # noqa: PLC0415  (these are slow to import, and rarely needed)
-    import hashlib  # noqa: PLC0415
-    import io  # noqa: PLC0415
-    import zipfile  # noqa: PLC0415
-    from importlib import metadata  # noqa: PLC0415
-
     try:
         installed = metadata.distribution("sot-tui")
     except metadata.PackageNotFoundError:

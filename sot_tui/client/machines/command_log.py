@@ -4,20 +4,14 @@ The remote event log names only this machine as the origin, so the process is re
 answer or prompt is never logged.
 """
 
-from __future__ import annotations
-
+from collections.abc import Mapping
 from contextlib import suppress
 
 from sot_tui.base import paths, processes
 from sot_tui.base.clock import format_timestamp
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.client.machines.stored import RemoteMachine
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.client.machines.stored import RemoteMachine
+lazy from sot_tui.comm.home import CommHome
 
 _COMMAND_NOUNS = {
     "answer_need": "answer",

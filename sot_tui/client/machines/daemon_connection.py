@@ -4,28 +4,23 @@ It connects on the first request, and reconnects after a lost connection. A comm
 twice: if its reply is lost, the daemon is asked whether it ran. Every reply is validated by the `untrusted` module.
 """
 
-from __future__ import annotations
-
 import os
 import select
+from collections.abc import Callable, Mapping
 from contextlib import suppress
+from typing import Any, Self
+lazy import subprocess
+lazy from subprocess import Popen
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.client import client as wire
 from sot_tui.client.machines import command_log, handshake, ssh, untrusted
 from sot_tui.client.machines.ssh import read_ssh_timeouts
 from sot_tui.client.machines.status import MachineUnreachable
 from sot_tui.comm import names
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-    from subprocess import Popen
-    from typing import Any, Self
-
-    from sot_tui.client.machines.stored import RemoteMachine
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.client.machines.stored import RemoteMachine
+lazy from sot_tui.comm.home import CommHome
 
 LOGIN_SECS = 15.0
 """How long ssh may take to log in and start sot-tui, unless it may ask the user."""
@@ -275,8 +270,6 @@ class RemoteDaemonConnection:
                 pipe.close()
 
     def _build_ssh_exit_error(self, process: Popen[bytes]) -> MachineUnreachable:
-        import subprocess  # noqa: PLC0415  (already loaded by now)
-
         with suppress(subprocess.TimeoutExpired):
             process.wait(5)
         self._collect_error_output()

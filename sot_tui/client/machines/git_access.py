@@ -3,23 +3,17 @@
 The shell that ssh starts there may print a greeting, which git would take for its protocol, so it is dropped.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
+from collections.abc import Mapping
 
 from sot_tui.base import runner
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.client.machines import ssh
 from sot_tui.client.machines.greetings import MARK_LINE, PRINT_MARK, SKIP_GREETING
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.client.machines.stored import RemoteMachine
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.client.machines.stored import RemoteMachine
+lazy from sot_tui.comm.home import CommHome
 
 HOST = "sot-tui-server"
 """Stands for the machine in git's address. Our own ssh command knows the real one."""

@@ -3,8 +3,6 @@
 The command first prints a line of our own, and everything up to that line is a greeting.
 """
 
-from __future__ import annotations
-
 _MARK = "sot-tui-output-begins"
 _KEPT_BYTES = 1 << 16
 MARK_LINE = f"\n{_MARK}\n".encode()

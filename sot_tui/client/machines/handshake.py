@@ -1,20 +1,14 @@
 """The first exchange with the daemon on another machine, shared by the dashboard and the subcommands."""
 
-from __future__ import annotations
-
 import os
+from typing import Any, NamedTuple
 
 from sot_tui.base import about, jsonline
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
 from sot_tui.client import client as wire
 from sot_tui.client.machines import releases
 from sot_tui.client.machines.status import MachineUnreachable
-
-if TYPE_CHECKING:
-    from typing import Any
-
-    from sot_tui.client.machines.stored import RemoteMachine
+lazy from sot_tui.client.machines.stored import RemoteMachine
 
 REMOTE_PROTOCOL = 1
 """Reported for other programs (docs/reference/socket.md). Our own machines compare their releases."""

@@ -1,13 +1,8 @@
 """Two machines work together only if they run the same release of sot-tui. The commit may differ."""
 
-from __future__ import annotations
-
 from sot_tui.base import about
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.client.machines.status import MachineNeedsUpgrade, NotInstalledOnMachine
-
-if TYPE_CHECKING:
-    from sot_tui.client.machines.stored import RemoteMachine
+lazy from sot_tui.client.machines.stored import RemoteMachine
 
 
 def find_mismatch(target: str, *, here: str, there: str) -> MachineNeedsUpgrade | None:

@@ -1,7 +1,5 @@
 """What the shell and the dashboard say about removing a machine."""
 
-from __future__ import annotations
-
 SECRETS_FACT = ("Deletes", "The secrets that you have sent it, such as .env and your phone's address.")
 REMOVAL_FACTS = (
     ("Here", "Its agents leave the list. Lines that are open there can be planned again."),

@@ -5,25 +5,22 @@ forwarding is turned off regardless of that config, so the remote machine cannot
 for one machine share one ssh connection.
 """
 
-from __future__ import annotations
-
 import os
 import re
+from collections.abc import Mapping, Sequence
+from typing import IO, NamedTuple
+lazy import hashlib
+lazy import subprocess
+lazy from subprocess import Popen
 
 from sot_tui.base import paths
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.program import NO_PROGRAMS_VARIABLE
 from sot_tui.base.text import sanitize_line
 from sot_tui.client import endpoints
 from sot_tui.client.machines.status import LoginFailed, MachineUnreachable, NotInstalledOnMachine
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
-    from subprocess import Popen
-    from typing import IO
-
-    from sot_tui.client.machines.stored import RemoteMachine
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.base import runner
+lazy from sot_tui.client.machines.stored import RemoteMachine
+lazy from sot_tui.comm.home import CommHome
 
 _CONNECT_SECS = 10
 _READ_CONFIG_SECS = 2.0
@@ -98,8 +95,6 @@ class SshTimeouts(NamedTuple):
 
 def read_ssh_timeouts(environ: Mapping[str, str], target: str) -> SshTimeouts:
     """Ask `ssh -G`, which makes no connection. A value that equals ssh's own default counts as not set."""
-    from sot_tui.base import runner  # noqa: PLC0415  (imports subprocess)
-
     ours = SshTimeouts()
     if environ.get(NO_PROGRAMS_VARIABLE):
         return ours
@@ -172,8 +167,6 @@ def start_ssh(
     timeouts: SshTimeouts | None = None,
 ) -> Popen[bytes]:
     """Run a shell command on a machine, with pipes for all three streams. Raises MachineUnreachable."""
-    import subprocess  # noqa: PLC0415  (slow to import, and most subcommands reach no other machine)
-
     if environ.get(NO_PROGRAMS_VARIABLE):
         raise MachineUnreachable("a command that was let out of Codex' sandbox starts no ssh")
     pipe = subprocess.PIPE
@@ -196,8 +189,6 @@ def read_installed_version(
 
     Raises MachineUnreachable if ssh fails.
     """
-    import subprocess  # noqa: PLC0415  (slow to import)
-
     command = build_remote_command(machine, ["--version"])
     with start_ssh(home, environ, machine, command, may_prompt=may_prompt) as process:
         assert process.stdin and process.stdout and process.stderr  # noqa: S101, PT018  (for mypy)
@@ -223,8 +214,6 @@ def _read_available(pipe: IO[bytes]) -> bytes:
 
 def close_shared_connection(home: CommHome, environ: Mapping[str, str], machine: RemoteMachine) -> None:
     """Make the shared ssh connection to a machine close when its last session ends, not ten minutes later."""
-    from sot_tui.base import runner  # noqa: PLC0415  (imports subprocess)
-
     path = _control_socket_path(home, environ, machine)
     if path and os.path.exists(path):
         runner.run_and_capture_stdout(["ssh", "-S", path, "-O", "stop", "--", machine.target], 5.0, env=environ)
@@ -260,8 +249,6 @@ def _build_connection_sharing_options(
 
 def _control_socket_path(home: CommHome, environ: Mapping[str, str], machine: RemoteMachine) -> str:
     """Return the path for ssh's control socket, next to the daemon's socket, or "" if no private folder exists."""
-    import hashlib  # noqa: PLC0415  (slow to import)
-
     folder = os.path.dirname(endpoints.socket_path_for_label(home, environ, endpoints.DEFAULT_LABEL))
     key = hashlib.sha256(os.fsencode(f"{paths.daemon_state_folder(environ)}\0{machine.target}")).hexdigest()[:12]
     path = f"{folder}/ssh-{key}"

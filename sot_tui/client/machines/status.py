@@ -1,11 +1,9 @@
 """The state of the connection to a remote machine, and the errors raised when it fails."""
 
-from __future__ import annotations
-
 from enum import Enum
+from typing import NamedTuple
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import NamedTuple
 
 
 class ConnectionState(Enum):

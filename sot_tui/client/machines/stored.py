@@ -3,24 +3,18 @@
 The list has the machines that the user added, and the hub named in `hosts.toml`.
 """
 
-from __future__ import annotations
-
 import re
+from collections.abc import Mapping
+from typing import Any, NamedTuple
 
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError, UsageError
 from sot_tui.base.json_file import JsonFile
 from sot_tui.base.json_values import decode_stored
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
 from sot_tui.client import links, topology
 from sot_tui.comm import names
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-    from typing import Any
-
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 MACHINES_LIMIT = 50
 """The most machines that can be added. Each keeps one ssh process running while a dashboard is open."""

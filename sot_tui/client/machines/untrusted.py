@@ -1,17 +1,12 @@
 """Validates the JSON that a remote machine sends, and bounds its depth and numbers, before any other code uses it."""
 
-from __future__ import annotations
-
 import json
 import re
+from collections.abc import Mapping
+from typing import Any
 
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.client.machines.status import MachineUnreachable
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-    from typing import Any
 
 REPLY_CHARS = 32 << 20
 """The longest reply, over all its parts, that is accepted from another machine."""

@@ -1,14 +1,11 @@
 """Answers the questions that an agent has asked with its own tool, without waiting. The answer is a message to it."""
 
-from __future__ import annotations
-
 import subprocess
-from typing import TYPE_CHECKING
 
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.channels.request_form import DECLINED
 from sot_tui.agents.report import NAME_LIMIT
-from sot_tui.agents.sessions.session import BY_SERVER
+from sot_tui.agents.sessions.session import BY_SERVER, AsyncQuestion, Session
 from sot_tui.base.text import sanitize_line
 from sot_tui.client.replying import SentAnswer
 from sot_tui.engine.answers import pending
@@ -16,12 +13,9 @@ from sot_tui.engine.client import AnswerAgentRequest, CommandOutcome
 from sot_tui.engine.prompts.server_route import ServerRoute
 from sot_tui.fleet.async_questions import convert_to_request
 from sot_tui.fleet.roster import get_roster
-
-if TYPE_CHECKING:
-    from sot_tui.agents.sessions.session import AsyncQuestion, Session
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.engine.sessions.session_watch import SessionWatcher
-    from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.engine.sessions.session_watch import SessionWatcher
+lazy from sot_tui.fleet.agent_view import AgentView
 
 
 async def answer_async_question(

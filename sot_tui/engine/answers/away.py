@@ -1,16 +1,11 @@
 """Away mode. Stored as the marker file `tui/away`, so it survives a restart."""
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from sot_tui.base import paths
 from sot_tui.engine.client import CommandOutcome
-
-if TYPE_CHECKING:
-    from sot_tui.engine.core import EngineCore
+lazy from sot_tui.engine.core import EngineCore
 
 AWAY_MESSAGE = "you are away: agents that can ask in only one place now ask in the list, not in their terminals"
 BACK_MESSAGE = "you are back: every agent shows its dialogs in its terminal"

@@ -1,9 +1,5 @@
 """Handlers for the commands that answer or snooze a waiting agent, mark a turn as seen, or set away mode."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from sot_tui.agents.report import DONE
 from sot_tui.agents.sessions import seen_turns
 from sot_tui.comm import registry
@@ -21,9 +17,7 @@ from sot_tui.fleet import snoozes
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import capture_state_for_snooze, get_reason_agent_needs_user, is_snoozed
 from sot_tui.fleet.values.mail import MailCountStatus
-
-if TYPE_CHECKING:
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 
 @command_handler(answers.AnswerAgentRequest, log=EventTopic.ANSWER)

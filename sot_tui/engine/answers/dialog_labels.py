@@ -1,25 +1,18 @@
 """Reads the numbered options of a permission dialog from a sot-tui terminal or a tmux pane, without typing."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable, Mapping
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.sessions import tmux_panes
 from sot_tui.engine.terminals.capsule.capsule_client import CapsuleUnreachable
 from sot_tui.fleet.needs import dialog_contains_text
 from sot_tui.wake import choices
-from sot_tui.wake.terminal import TerminalEmulator
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-
-    from sot_tui.agents.sessions.session import Session
-    from sot_tui.engine.executors import ThreadRunner
-    from sot_tui.engine.terminals.row_manager import RowManager
-    from sot_tui.wake.terminal import ScreenSnapshot
+from sot_tui.wake.terminal import ScreenSnapshot, TerminalEmulator
+lazy from sot_tui.agents.sessions.session import Session
+lazy from sot_tui.engine.executors import ThreadRunner
+lazy from sot_tui.engine.terminals.row_manager import RowManager
 
 MAX_READS = 20
 PAUSE_SECS = 0.08

@@ -7,43 +7,33 @@ Claude Code shows two kinds of dialog only after the hook has exited: MCP forms,
 these, the hook is told to exit at once. The request stays listed, but must be answered in the agent's terminal.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections import Counter
+from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.channels import file_edits, hook_forms, mail_signals
-from sot_tui.agents.channels.request_form import PERMISSION, PermissionDialogContext
-from sot_tui.agents.sessions.session import CachedFileReader, get_nested_text, parse_timestamp
+from sot_tui.agents.channels.request_form import PERMISSION, PermissionDialogContext, ReplyToAgentRequest, RequestForm
+from sot_tui.agents.sessions.session import CachedFileReader, Session, get_nested_text, parse_timestamp
 from sot_tui.base import processes
 from sot_tui.base.errors import RefusedError
 from sot_tui.client import hook_to_engine
 from sot_tui.engine.answers.dialog_labels import DialogLabelReader
-from sot_tui.engine.answers.pending import NOT_CONFIRMED, TOO_LATE, PendingRequest
-from sot_tui.engine.executors import GrowingThreadPool
+from sot_tui.engine.answers.pending import NOT_CONFIRMED, TOO_LATE, PendingRequest, PendingRequests
+from sot_tui.engine.executors import GrowingThreadPool, ThreadRunner
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
 from sot_tui.fleet import needs
 from sot_tui.fleet.values.requests import HOOK
 from sot_tui.hooks import plugin
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.agents.channels.request_form import ReplyToAgentRequest, RequestForm
-    from sot_tui.agents.report import StatusReport
-    from sot_tui.agents.sessions.session import Session
-    from sot_tui.engine.answers.pending import PendingRequests
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.engine.executors import ThreadRunner
-    from sot_tui.engine.sessions.session_watch import SessionWatcher
-    from sot_tui.engine.terminals.row_manager import RowManager
-    from sot_tui.hooks.hook_input import HookInput
+lazy from sot_tui.agents.report import StatusReport
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.engine.sessions.session_watch import SessionWatcher
+lazy from sot_tui.engine.terminals.row_manager import RowManager
+lazy from sot_tui.hooks.hook_input import HookInput
 
 CONFIRM_SECS = 10.0
 """How long a hook has to confirm that it printed the answer."""

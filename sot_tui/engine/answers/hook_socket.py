@@ -7,12 +7,10 @@ prompt.
 See docs/internals/agent-integration.md.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
+from collections.abc import Callable
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from sot_tui.base import jsonline, paths, peers, processes
 from sot_tui.base.errors import RefusedError, UnreadableError
@@ -20,13 +18,9 @@ from sot_tui.client import endpoints, hook_to_engine
 from sot_tui.engine.control_socket import listener as listeners
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_next_poll
 from sot_tui.hooks.hook_input import HookInput
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.engine.answers.hook_requests import HookRequestHandler
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.engine.prompts.plugin_route import ClaudePluginConnections
+lazy from sot_tui.engine.answers.hook_requests import HookRequestHandler
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.engine.prompts.plugin_route import ClaudePluginConnections
 
 REQUEST_TIMEOUT_SECS = 10.0
 SOCKET_CHECK_SECS = 10.0

@@ -1,9 +1,7 @@
 """Allows identical requests together. Each agent goes on when there is a place for it, ahead of planned tasks."""
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING
+from collections.abc import Callable
 
 from sot_tui.agents.channels.effects import ALLOW_ONCE
 from sot_tui.base.errors import RefusedError
@@ -18,13 +16,9 @@ from sot_tui.fleet.needs import dialog_contains_text
 from sot_tui.fleet.planned.permissions import find_command_request
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values.states import State
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values.requests import PendingAgentRequest
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.values.requests import PendingAgentRequest
 
 _REACTION_POLLS = 50
 _REACTION_POLL_SECS = 0.2

@@ -3,11 +3,8 @@
 The answer is a prompt, so it has the user's authority. Only an asker that cannot take one gets it as mail.
 """
 
-from __future__ import annotations
-
 import os
 import re
-from typing import TYPE_CHECKING
 
 from sot_tui.agents.channels.effects import NO_NUMBER
 from sot_tui.agents.channels.request_form import DECLINED
@@ -16,18 +13,15 @@ from sot_tui.base.text import sanitize_line
 from sot_tui.client import replying
 from sot_tui.comm import questions
 from sot_tui.engine.answers.pending import parse_chosen_option_indexes
-from sot_tui.engine.client import AnswerAgentRequest, CommandOutcome, SendPrompt
+from sot_tui.engine.client import AnswerAgentRequest, CommandOutcome, SendMessage, SendPrompt
 from sot_tui.engine.fleet_events import UnreadCountsUpdated
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
 from sot_tui.fleet import labels, needs, open_questions
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import collect_attention_items
-
-if TYPE_CHECKING:
-    from sot_tui.engine.client import SendMessage
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.engine.mail.mail_service import MailService
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.engine.mail.mail_service import MailService
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 
 async def answer_reported_question(core: EngineCore, command: AnswerAgentRequest) -> CommandOutcome | None:

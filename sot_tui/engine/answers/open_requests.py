@@ -1,17 +1,13 @@
 """Every open request for a service that follows them, whether it came by hook, server or mail, or is on a screen."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, NamedTuple, Protocol
+from typing import NamedTuple, Protocol
 
 from sot_tui.engine.client import AnswerAgentRequest, Command, CommandOutcome, ReadKeyboardOnlyDialogs
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values.requests import KEYS, PendingAgentRequest
 from sot_tui.notify import unhooked_needs
-
-if TYPE_CHECKING:
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.fleet.agent_view import AgentView
 
 
 class EngineCommandRunner(Protocol):

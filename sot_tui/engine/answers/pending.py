@@ -1,11 +1,9 @@
 """Agents' requests that await the user's answer. Each accepts one answer, sent over the channel it arrived on."""
 
-from __future__ import annotations
-
 import os
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING
 from unicodedata import category
 
 from sot_tui.agents.channels.effects import NO_NUMBER
@@ -26,11 +24,7 @@ from sot_tui.engine.client import AnswerAgentRequest, CommandOutcome
 from sot_tui.fleet import needs
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values.requests import PendingAgentRequest
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
-    from sot_tui.engine.core import EngineCore
+lazy from sot_tui.engine.core import EngineCore
 
 TOO_LATE = "too late: it was answered at its terminal first, or has ended; your answer was not used"
 ALREADY_ANSWERED = "too late: it was already answered; your answer was not used"

@@ -4,11 +4,9 @@ If Codex runs in a terminal that sot-tui started, the options are read from the 
 for the user. Otherwise the user has to answer in Codex's own terminal.
 """
 
-from __future__ import annotations
-
 import re
+from collections.abc import Callable, Sequence
 from functools import partial
-from typing import TYPE_CHECKING
 
 from sot_tui.agents.channels.effects import NO_NUMBER
 from sot_tui.agents.channels.request_form import ReplyToAgentRequest, RequestForm
@@ -19,14 +17,10 @@ from sot_tui.fleet import needs
 from sot_tui.fleet.values.requests import KEYS
 from sot_tui.wake.choices import ParsedDialog
 from sot_tui.wake.dialog import DialogKind
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from sot_tui.agents.adapters.interface import ProposedPlan
-    from sot_tui.engine.terminals.dialogs import TerminalDialogController
-    from sot_tui.engine.terminals.row_manager import RowManager
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.agents.adapters.interface import ProposedPlan
+lazy from sot_tui.engine.terminals.dialogs import TerminalDialogController
+lazy from sot_tui.engine.terminals.row_manager import RowManager
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 
 class PlanApprovalTracker:

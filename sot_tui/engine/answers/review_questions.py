@@ -1,9 +1,6 @@
 """Takes the user's answer to an agent that has asked for a review of its changes."""
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING
 
 from sot_tui.agents.channels.request_form import YES
 from sot_tui.engine.answers import pending
@@ -11,9 +8,7 @@ from sot_tui.engine.client import AnswerAgentRequest, CommandOutcome
 from sot_tui.engine.planned.proposals import ProposalStore
 from sot_tui.engine.reviews.reviewers import ReviewerService
 from sot_tui.fleet.async_questions import convert_review_to_request
-
-if TYPE_CHECKING:
-    from sot_tui.engine.core import EngineCore
+lazy from sot_tui.engine.core import EngineCore
 
 
 class ReviewQuestions:

@@ -1,23 +1,17 @@
 """The fallback way to answer an agent: reads a dialog from its screen and answers it with keystrokes."""
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING
 
 from sot_tui.engine.answers.pending import parse_chosen_option_indexes
-from sot_tui.engine.client import AnswerDialog, CommandOutcome
+from sot_tui.engine.client import AnswerAgentRequest, AnswerDialog, CommandOutcome
 from sot_tui.fleet import needs
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values.requests import KEYS, PendingAgentRequest
 from sot_tui.fleet.values.states import State
-
-if TYPE_CHECKING:
-    from sot_tui.engine.client import AnswerAgentRequest
-    from sot_tui.engine.terminals.dialogs import TerminalDialogController
-    from sot_tui.engine.terminals.row_manager import RowManager
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.engine.terminals.dialogs import TerminalDialogController
+lazy from sot_tui.engine.terminals.row_manager import RowManager
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 
 async def read_screen_dialogs_as_requests(

@@ -4,10 +4,8 @@ After a sub-agent's request is answered through the server, Codex leaves its dia
 listed as waiting. It is closed by choosing No, which the server ignores. This works only in our own terminals.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable, Sequence
 from functools import partial
-from typing import TYPE_CHECKING
 
 from sot_tui.agents.channels.effects import DENY
 from sot_tui.engine.answers.pending import NOT_CONFIRMED, TOO_LATE, PendingRequest, PendingRequests
@@ -15,16 +13,12 @@ from sot_tui.engine.client import AnswerDialog
 from sot_tui.fleet import needs
 from sot_tui.fleet.values.requests import SERVER
 from sot_tui.wake.choices import ParsedDialog
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from sot_tui.agents.adapters.server import AgentServer, ServerRequest
-    from sot_tui.agents.channels.request_form import ReplyToAgentRequest
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.engine.executors import ThreadRunner
-    from sot_tui.engine.terminals.dialogs import TerminalDialogController
-    from sot_tui.engine.terminals.row_manager import RowManager
+lazy from sot_tui.agents.adapters.server import AgentServer, ServerRequest
+lazy from sot_tui.agents.channels.request_form import ReplyToAgentRequest
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.engine.executors import ThreadRunner
+lazy from sot_tui.engine.terminals.dialogs import TerminalDialogController
+lazy from sot_tui.engine.terminals.row_manager import RowManager
 
 
 class ServerRequestTracker:

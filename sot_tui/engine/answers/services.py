@@ -1,8 +1,6 @@
 """Registers the services that talk to agents' hooks and servers. They are imported late, after the first list."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Callable
 
 from sot_tui.engine.answers.pending import PendingRequests
 from sot_tui.engine.features import add_service
@@ -10,19 +8,16 @@ from sot_tui.engine.mail.unanswered import report_unanswered_questions
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
 from sot_tui.engine.sessions.session_watch import create_session_watcher
 from sot_tui.engine.terminals.services import TerminalServices
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.engine.core import EngineCore
+lazy from sot_tui.engine.answers.hook_requests import HookRequestHandler
+lazy from sot_tui.engine.answers.hook_socket import HookSocketServer
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.engine.mail.notices import MailNoticeService
+lazy from sot_tui.engine.mail.stalls import StalledMailWatch
 
 
 async def _serve_hook_requests(core: EngineCore, mark_healthy: Callable[[], None]) -> None:
     terminals = core.get(TerminalServices)
     await terminals.loaded.wait()
-    from sot_tui.engine.answers.hook_requests import HookRequestHandler  # noqa: PLC0415
-    from sot_tui.engine.answers.hook_socket import HookSocketServer  # noqa: PLC0415
-
     sessions = core.get(create_session_watcher)
     requests = HookRequestHandler(core, core.get(PendingRequests), sessions, lambda: terminals.rows)
     await HookSocketServer(core, requests, core.get(PromptDispatcher).plugins).run(mark_healthy)
@@ -32,8 +27,6 @@ async def _notify_agents_of_new_mail(core: EngineCore, mark_healthy: Callable[[]
     """Announce new mail to the agents that cannot be woken by typing into their terminal."""
     terminals = core.get(TerminalServices)
     await terminals.loaded.wait()
-    from sot_tui.engine.mail.notices import MailNoticeService  # noqa: PLC0415
-
     sessions = core.get(create_session_watcher)
     service = MailNoticeService(core, sessions, terminals.wake_pool.run, terminals.is_wake_blocked_in_users_absence)
     await service.run(mark_healthy)
@@ -42,8 +35,6 @@ async def _notify_agents_of_new_mail(core: EngineCore, mark_healthy: Callable[[]
 async def _report_stalled_mail(core: EngineCore, mark_healthy: Callable[[], None]) -> None:
     terminals = core.get(TerminalServices)
     await terminals.loaded.wait()
-    from sot_tui.engine.mail.stalls import StalledMailWatch  # noqa: PLC0415
-
     await StalledMailWatch(core, terminals).run(mark_healthy)
 
 

@@ -1,11 +1,10 @@
 """Records when the user left and came back (`tui/absence.json`). They are gone in away mode, and with no dashboard."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from sot_tui.base import paths
 from sot_tui.base.json_file import JsonFile
@@ -14,11 +13,7 @@ from sot_tui.engine.checks.store import CheckStore
 from sot_tui.engine.features import add_service
 from sot_tui.fleet.checks.morning import LONG_ABSENCE_SECS, has_tasks
 from sot_tui.fleet.values.attention import Absence
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.engine.core import EngineCore
+lazy from sot_tui.engine.core import EngineCore
 
 
 def _parse(fields: dict[str, Any]) -> tuple[float, Absence]:

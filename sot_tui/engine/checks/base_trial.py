@@ -1,12 +1,9 @@
 """Tries a project's check on its base, so that a wrong command or a broken base shows before any work depends on it."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import SotError
 from sot_tui.engine.checks.jobs import WORKER_MODULE
@@ -14,9 +11,7 @@ from sot_tui.engine.client import EventTopic
 from sot_tui.engine.jobs.runner import JobRunner
 from sot_tui.engine.jobs.worker_process import WorkerLauncher
 from sot_tui.git.checks.values import BaseResult
-
-if TYPE_CHECKING:
-    from sot_tui.engine.core import EngineCore
+lazy from sot_tui.engine.core import EngineCore
 
 
 @dataclass(slots=True)

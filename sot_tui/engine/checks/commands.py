@@ -1,9 +1,5 @@
 """Handlers of the commands that show a check's output, run it again and stop its tries."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine.checks.jobs import CheckJobs
 from sot_tui.engine.checks.service import CheckService
@@ -23,9 +19,7 @@ from sot_tui.fleet import labels
 from sot_tui.fleet.checks.current import has_local_work
 from sot_tui.fleet.roster import get_roster
 from sot_tui.git.checks.check import CheckState
-
-if TYPE_CHECKING:
-    from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.agent_view import AgentView
 
 
 def _find_agent(context: CommandContext, key: str) -> AgentView:

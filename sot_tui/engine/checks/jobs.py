@@ -3,13 +3,12 @@
 While neither checks nor merges run, it searches passed work for changes that no test covers, one agent at a time.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from sot_tui.agents.transcripts.summaries import endings
 from sot_tui.base.errors import SotError
@@ -28,12 +27,8 @@ from sot_tui.git.checks.check import CheckState, CheckStep
 from sot_tui.git.checks.inputs import read_inputs_again
 from sot_tui.git.checks.values import CheckDetails, CheckReport
 from sot_tui.git.merges.context import MergeStage
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
-
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.fleet.agent_view import AgentView
 
 MAX_RUNNING = 2
 WORKER_MODULE = "sot_tui.engine.checks.worker"

@@ -1,9 +1,7 @@
 """Notices when a check's result *lapses*: the agent's files, its base or the project's commands have changed."""
 
-from __future__ import annotations
-
 import os
-from typing import TYPE_CHECKING
+from collections.abc import Collection, Iterable, Sequence
 
 from sot_tui.base.errors import SotError, describe_error
 from sot_tui.git.changes import fingerprint_file
@@ -11,11 +9,7 @@ from sot_tui.git.checks.check import FOLDER_GONE, CheckState
 from sot_tui.git.checks.inputs import find_repository_without_git, read_inputs_again
 from sot_tui.git.checks.stray_files import select_still_changed
 from sot_tui.git.checks.values import CheckInputs
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Iterable, Sequence
-
-    from sot_tui.engine.checks.store import CheckRecord
+lazy from sot_tui.engine.checks.store import CheckRecord
 
 FILES_SECS = 60.0
 """How often git looks for files that were edited outside a turn."""

@@ -1,23 +1,16 @@
 """Remembers the checked agents that were merged and then removed, for the summary of an absence and for an undo."""
 
-from __future__ import annotations
-
 import asyncio
 import os
+from collections.abc import Collection, Mapping
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import SotError
 from sot_tui.fleet import labels
 from sot_tui.fleet.merges import MergedTask
-from sot_tui.fleet.roster import get_roster
+from sot_tui.fleet.roster import Roster, get_roster
 from sot_tui.git.outcomes.task_records import read_task_records
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Mapping
-
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.fleet.roster import Roster
+lazy from sot_tui.engine.core import EngineCore
 
 MAX_TASKS = 100
 

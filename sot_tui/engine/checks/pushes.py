@@ -3,9 +3,7 @@
 A question is pushed at once. A result is pushed once its check is over, or in away mode with all others in one summary.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Iterable, Sequence
 
 from sot_tui.agents.transcripts.summaries import endings
 from sot_tui.fleet import labels
@@ -14,23 +12,16 @@ from sot_tui.fleet.checks.current import can_lose_check, get_current_check, is_p
 from sot_tui.fleet.checks.morning import TaskOutcome
 from sot_tui.fleet.checks.turn_end import get_headline
 from sot_tui.fleet.checks.wording import describe_check, explain_check
-from sot_tui.fleet.lifecycle.phases import Phase
+from sot_tui.fleet.lifecycle.phases import Phase, TaskStatus
 from sot_tui.fleet.lifecycle.status import decide_agent_phase
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import get_reason_agent_needs_user
-from sot_tui.git.checks.check import CheckState
+from sot_tui.git.checks.check import CheckState, WorkCheck
 from sot_tui.notify import engine_pushes, text
-from sot_tui.notify.engine_pushes import FINISHED, NEED, QueuedPush
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Sequence
-
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.lifecycle.phases import TaskStatus
-    from sot_tui.fleet.user_marks import UserMarks
-    from sot_tui.fleet.values.fleet import Fleet
-    from sot_tui.git.checks.check import WorkCheck
-    from sot_tui.notify.engine_pushes import PushQueueState
+from sot_tui.notify.engine_pushes import FINISHED, NEED, PushQueueState, QueuedPush
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.user_marks import UserMarks
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 QUIET_SECS = 60.0
 """How long nothing must have run before the summary is sent. It bridges the gap between two tasks."""

@@ -3,26 +3,19 @@
 This is only a hint. The check's result stands, and no task comes to depend on another.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from sot_tui.fleet import labels
 from sot_tui.fleet.checks.current import has_local_work
 from sot_tui.fleet.lifecycle.phases import Phase
 from sot_tui.fleet.lifecycle.status import get_task_status
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.peer_mail import count_senders
-from sot_tui.git.checks.check import CheckState
+from sot_tui.git.checks.check import CheckState, WorkCheck
 from sot_tui.git.checks.inputs import find_repository_without_git
 from sot_tui.git.checks.values import CheckReport
 from sot_tui.git.merges.prompts import add_unlanded_work_exception
-
-if TYPE_CHECKING:
-    from sot_tui.comm.home import CommHome
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values.fleet import Fleet
-    from sot_tui.git.checks.check import WorkCheck
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 _MAX_MESSAGES = 200
 _MAX_NAMES = 3

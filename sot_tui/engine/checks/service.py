@@ -4,13 +4,12 @@ Each round compares the stored records with the agents as they are now. Turn eve
 while no engine ran is checked too, and a check that was cut off runs again.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
+from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from functools import partial
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from sot_tui.agents.sessions.session import INTERRUPTED
 from sot_tui.base.errors import RefusedError
@@ -41,12 +40,8 @@ from sot_tui.fleet.values.states import State
 from sot_tui.git.checks.check import CheckState, WorkCheck
 from sot_tui.git.checks.inputs import find_repository_without_git
 from sot_tui.git.working_copy import approval
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Collection, Iterable, Iterator
-
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.fleet.agent_view import AgentView
 
 GONE_SECS = 60.0
 """How long an agent outside our terminals may be missing from the list before its result is forgotten."""

@@ -1,18 +1,12 @@
 """Chooses which of the agents that share a folder has its check, since their changes are one piece of work. No I/O."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Mapping, Sequence
 
 from sot_tui.fleet.turns.last_turn import get_turn
 from sot_tui.fleet.turns.values import TurnState
 from sot_tui.fleet.values.states import State
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
-
-    from sot_tui.engine.checks.store import CheckRecord
-    from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.engine.checks.store import CheckRecord
+lazy from sot_tui.fleet.agent_view import AgentView
 
 
 def choose_checked_agents(

@@ -1,23 +1,19 @@
 """What the engine remembers about checks, and the file that keeps it across restarts (`tui/checks.json`)."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os
 from functools import partial
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from sot_tui.base import json_values
 from sot_tui.base.errors import RefusedError, UnreadableError
 from sot_tui.fleet.checks.check_file import open_check_file
-from sot_tui.fleet.merges import MergedTask  # noqa: TC001  (decoding uses it)
+from sot_tui.fleet.merges import MergedTask
 from sot_tui.git.checks.check import MAX_TRIES, CheckState, WorkCheck
 from sot_tui.git.checks.values import CheckDetails, CheckReport
-
-if TYPE_CHECKING:
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.fleet.agent_view import AgentView
 
 _BASE_FIELDS = ("branch", "base", "commit", "conflicts", "has_base_moved")
 _RESULT_FIELDS = ("state", "summary", "changed_tests", "project_has_no_check", "evidence", "doubts", "is_merged")

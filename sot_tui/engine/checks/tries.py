@@ -1,21 +1,15 @@
 """Decides whether a failed check goes back to its agent, and sends it exactly once."""
 
-from __future__ import annotations
-
 import os
-from typing import TYPE_CHECKING
 
 from sot_tui.agents.transcripts.summaries import endings
-from sot_tui.engine.checks.store import CheckStore
+from sot_tui.engine.checks.store import CheckRecord, CheckStore
 from sot_tui.engine.planned.places import Places
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
 from sot_tui.fleet.planned.conditions import IN_TURN, NOW, StartCondition
 from sot_tui.git.checks.check import CheckState
-
-if TYPE_CHECKING:
-    from sot_tui.engine.checks.store import CheckRecord
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.fleet.agent_view import AgentView
 
 PATIENCE_SECS = 60.0
 """How long an agent is given to come back after a reboot, or to begin the turn of a prompt that has left its queue."""

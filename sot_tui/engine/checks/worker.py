@@ -1,7 +1,5 @@
 """The check worker: a process that checks or searches one agent's work at low priority, until the engine leaves."""
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 from typing import Any

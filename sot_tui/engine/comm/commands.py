@@ -1,9 +1,6 @@
 """Handlers of the commands for locks, stale registry entries and the event log."""
 
-from __future__ import annotations
-
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from sot_tui.base import paths
 from sot_tui.engine.client import CommandOutcome, EventLogPage, EventTopic, ReadEventLog, RemoveStaleAddress
@@ -13,9 +10,7 @@ from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.fleet_events import RegistryLockInspected
 from sot_tui.engine.mail import operator
 from sot_tui.engine.mail.mail_service import create_mail_service
-
-if TYPE_CHECKING:
-    from sot_tui.fleet.values.registry_lock import RegistryLockState
+lazy from sot_tui.fleet.values.registry_lock import RegistryLockState
 
 
 @command_handler(locks.InspectRegistryLock)

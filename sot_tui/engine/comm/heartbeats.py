@@ -10,11 +10,9 @@ registry fails, the update is skipped (LIV-05). A warning with the addresses and
 minute, because messages to an agent start failing once its `last_seen` is ten minutes old.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable, Sequence
 from functools import partial
-from typing import TYPE_CHECKING
 
 from sot_tui.base.clock import Clock, format_timestamp
 from sot_tui.comm import registry
@@ -30,15 +28,11 @@ from sot_tui.fleet.lifecycle.status import can_mail_resume
 from sot_tui.fleet.reading import scan
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values.registry import RegistryReadStatus
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.comm.registry_json import Registry
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.engine.terminals.row_manager import RowManager
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.registry_json import Registry
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.engine.terminals.row_manager import RowManager
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 TICK_SECS = 2.0
 """How often to check which rows are running (docs/reference/socket.md)."""

@@ -3,12 +3,10 @@
 The folder is polled every 2 s, and immediately after a file event. Events can be lost, so the poll is authoritative.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
+from collections.abc import Awaitable, Callable
 from functools import partial
-from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import SotError, describe_error
 from sot_tui.comm import registry
@@ -23,11 +21,7 @@ from sot_tui.fleet.reading.scan import LOCK_RECHECK_SECS
 from sot_tui.fleet.values.registry_lock import RegistryLockPhase
 from sot_tui.git.merges.pending.offers import read_offers
 from sot_tui.git.merges.pending.shell_landings import read_landing_folders
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
-    from sot_tui.engine.core import EngineCore
+lazy from sot_tui.engine.core import EngineCore
 
 HELD_TICK_SECS = 0.5
 """The polling interval while the registry lock is held, so that the banner appears promptly."""

@@ -6,21 +6,15 @@ trees and stray files. The helper files used for locking change with every write
 removed and recreated sends no more events, so the watch ends when that happens.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
+from collections.abc import Callable, Collection
 from contextlib import aclosing
-from typing import TYPE_CHECKING
 
 from sot_tui.comm import mounts
 from sot_tui.engine import folder_changes
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Collection
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.engine.executors import SingleThreadExecutor
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.engine.executors import SingleThreadExecutor
 
 STEP_MS = 25
 """The polling step where inotify is unavailable. The user waits for up to two steps."""

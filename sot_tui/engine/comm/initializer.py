@@ -3,9 +3,7 @@
 If the folder has moved, also recovers data such as drafts that was saved under its old path.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Callable
 
 from sot_tui.base.errors import UnreadableError
 from sot_tui.client import topology
@@ -16,11 +14,7 @@ from sot_tui.engine.fleet_events import FleetFieldsUpdated, ServiceFailed
 from sot_tui.engine.mail.user_store import open_user_store
 from sot_tui.engine.service_supervisor import wait_for_next_poll
 from sot_tui.fleet import former_names, snoozes
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.engine.core import EngineCore
+lazy from sot_tui.engine.core import EngineCore
 
 
 class MailFolderInitializer:

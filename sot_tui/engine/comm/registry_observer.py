@@ -4,10 +4,7 @@ Reading takes no lock and writes nothing; it returns events from `engine.fleet_e
 `registry_lock.clear_stale_lock`, it verifies again that the holder is dead (FLD-12).
 """
 
-from __future__ import annotations
-
 import stat
-from typing import TYPE_CHECKING
 
 from sot_tui.comm import lock_inspection, registry as registry_file, registry_lock
 from sot_tui.comm.lock_files import LockFileState
@@ -16,10 +13,8 @@ from sot_tui.engine.fleet_events import RegistryLoaded, RegistryLoadFailed, Regi
 from sot_tui.fleet import from_registry, proc_locks
 from sot_tui.fleet.reading import scan as fleet_scan
 from sot_tui.fleet.values.registry_lock import RegistryLockRemoval
-
-if TYPE_CHECKING:
-    from sot_tui.base.process_proof import ProcessRecord
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.base.process_proof import ProcessRecord
+lazy from sot_tui.comm.home import CommHome
 
 
 class RegistryAndLockReader:

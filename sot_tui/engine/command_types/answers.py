@@ -1,9 +1,5 @@
 """Commands that answer, clear or snooze an agent's request for the user's attention."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from sot_tui.base.json_values import json_keys
 from sot_tui.engine.command_types.command import (
     READS,
@@ -15,10 +11,8 @@ from sot_tui.engine.command_types.command import (
     ResultWithErrorField,
 )
 from sot_tui.engine.command_types.frozen_dataclass import frozen
-from sot_tui.fleet.values.requests import PendingAgentRequest  # noqa: TC001  (the wire reads field types at run time)
-
-if TYPE_CHECKING:
-    from sot_tui.wake.choices import ParsedDialog
+from sot_tui.fleet.values.requests import PendingAgentRequest
+lazy from sot_tui.wake.choices import ParsedDialog
 
 
 @frozen

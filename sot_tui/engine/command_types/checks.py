@@ -1,7 +1,5 @@
 """Commands about the check of an agent's work. `Fleet.checks` has the results."""
 
-from __future__ import annotations
-
 from sot_tui.engine.command_types.command import READS, Command, CommandOutcome, ResultWithErrorField
 from sot_tui.engine.command_types.frozen_dataclass import frozen
 

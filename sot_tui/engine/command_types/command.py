@@ -4,8 +4,6 @@ A command enters the table when its class is defined. Handlers are registered se
 dashboard whose engine runs in another process does not import them.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import field, replace
 from enum import Enum

@@ -1,7 +1,5 @@
 """The event log, and the command that reads it."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import Enum
 

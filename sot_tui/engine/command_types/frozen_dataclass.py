@@ -5,8 +5,6 @@ the first frame is drawn. With `dataclass`, importing the dashboard takes about 
 compiles nothing: all classes share the same methods.
 """
 
-from __future__ import annotations
-
 from dataclasses import MISSING, Field, FrozenInstanceError, dataclass, field
 from typing import ClassVar, dataclass_transform
 

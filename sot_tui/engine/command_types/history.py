@@ -1,10 +1,9 @@
 """Commands that read conversation logs, search past conversations and list finished work."""
 
-from __future__ import annotations
+from typing import NamedTuple
 
-from sot_tui.agents.conversations import PastConversation  # noqa: TC001  (the socket reads a command by its types)
-from sot_tui.agents.transcripts.reading.entries import TranscriptEntry  # noqa: TC001  (as above)
-from sot_tui.base.light_typing import NamedTuple
+from sot_tui.agents.conversations import PastConversation
+from sot_tui.agents.transcripts.reading.entries import TranscriptEntry
 from sot_tui.engine.command_types.command import READS, WRITES, Command, CommandOutcome, ResultWithErrorField
 from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.engine.command_types.terminals import UsesCallerEnvironment

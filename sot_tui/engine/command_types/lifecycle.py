@@ -1,11 +1,9 @@
 """Commands with which the user decides about a task. `Fleet.decisions` has the results."""
 
-from __future__ import annotations
-
 from sot_tui.base.json_values import json_keys
 from sot_tui.engine.command_types.command import USER_ONLY, Command, CommandOutcome, ResultWithErrorField
 from sot_tui.engine.command_types.frozen_dataclass import frozen
-from sot_tui.engine.command_types.merges import TaskToSendBack  # noqa: TC001  (the decoder reads annotations)
+from sot_tui.engine.command_types.merges import TaskToSendBack
 from sot_tui.engine.command_types.terminals import UsesCallerEnvironment
 
 

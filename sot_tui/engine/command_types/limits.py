@@ -1,7 +1,5 @@
 """Commands for agents that were stopped by a usage limit, a reboot or a kill."""
 
-from __future__ import annotations
-
 from sot_tui.engine.command_types.command import READS, USER_ONLY, Command, CommandOutcome, ResultWithErrorField
 from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.engine.command_types.terminals import UsesCallerEnvironment

@@ -1,16 +1,14 @@
 """Commands that inspect the registry and inbox locks, and clear a lock whose holder has died."""
 
-from __future__ import annotations
-
 from enum import Enum
 from typing import Self
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.json_values import json_keys
-from sot_tui.comm.lock_inspection import RegistryLockReclaimMarkers  # noqa: TC001  (decoding uses the annotations)
+from sot_tui.comm.lock_inspection import RegistryLockReclaimMarkers
 from sot_tui.engine.command_types.command import READS, WRITES, Command, CommandOutcome, CommandResult
 from sot_tui.engine.command_types.frozen_dataclass import frozen
-from sot_tui.fleet.proc_locks import InboxLockScan  # noqa: TC001  (as above)
+from sot_tui.fleet.proc_locks import InboxLockScan
 from sot_tui.fleet.values.registry_lock import RegistryLockState
 
 

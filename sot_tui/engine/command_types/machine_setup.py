@@ -1,11 +1,9 @@
 """Commands that set up the engine's machine: agents' hooks, push notifications, and a project's worktrees."""
 
-from __future__ import annotations
-
 from sot_tui.engine.command_types.command import READS, USER_ONLY, Command, CommandOutcome, ResultWithErrorField
 from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.engine.command_types.terminals import UsesCallerEnvironment
-from sot_tui.git.working_copy.values import ProjectQuestion, ProjectRecipe  # noqa: TC001  (decoding uses them)
+from sot_tui.git.working_copy.values import ProjectQuestion, ProjectRecipe
 
 
 @frozen

@@ -1,7 +1,5 @@
 """Commands for messages and drafts."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from enum import Enum
@@ -19,7 +17,8 @@ from sot_tui.engine.command_types.command import (
     ResultWithErrorField,
 )
 from sot_tui.engine.command_types.frozen_dataclass import frozen
-from sot_tui.fleet.planned.conditions import StartCondition  # noqa: TC001  (decoding uses it)
+from sot_tui.fleet.planned.conditions import StartCondition
+lazy from sot_tui.comm import questions
 
 
 @frozen
@@ -116,8 +115,6 @@ class InboxMessage:
     @property
     def preview(self) -> str:
         """The first line of the sender's own words."""
-        from sot_tui.comm import questions  # noqa: PLC0415  (not needed for the first frame)
-
         _, _, words = questions.split_message(self.text)
         return threads.extract_first_unquoted_line(words)
 

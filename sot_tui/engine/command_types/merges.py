@@ -1,11 +1,9 @@
 """Commands that plan, queue, cancel and undo merges. All text in their results is untrusted."""
 
-from __future__ import annotations
-
 from sot_tui.engine.command_types.command import READS, USER_ONLY, Command, CommandOutcome, ResultWithErrorField
 from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.engine.command_types.terminals import UsesCallerEnvironment
-from sot_tui.git.merges.pending.expectation import LandingForecast  # noqa: TC001  (the decoder reads annotations)
+from sot_tui.git.merges.pending.expectation import LandingForecast
 
 
 @frozen

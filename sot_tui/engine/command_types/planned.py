@@ -1,7 +1,5 @@
 """Commands that plan tasks, and change or cancel those that have not started."""
 
-from __future__ import annotations
-
 from typing import Self
 
 from sot_tui.agents import catalog
@@ -9,12 +7,12 @@ from sot_tui.base.json_values import json_keys
 from sot_tui.engine.command_types.command import READS, Command, CommandOutcome, CommandResult
 from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.engine.command_types.terminals import UsesCallerEnvironment
-from sot_tui.fleet.planned.agents import TaskAgent  # noqa: TC001  (decoding uses it)
+from sot_tui.fleet.planned.agents import TaskAgent
 from sot_tui.fleet.planned.conditions import NOW, StartCondition
-from sot_tui.fleet.planned.guards import UsualWay  # noqa: TC001  (decoding uses it)
-from sot_tui.fleet.planned.task_list import ListedTask, ListReport, TaskList  # noqa: TC001  (decoding uses it)
-from sot_tui.fleet.planned.values import PlannedTask  # noqa: TC001  (as above)
-from sot_tui.fleet.planned.warnings.values import PlanWarning  # noqa: TC001  (as above)
+from sot_tui.fleet.planned.guards import UsualWay
+from sot_tui.fleet.planned.task_list import ListedTask, ListReport, TaskList
+from sot_tui.fleet.planned.values import PlannedTask
+from sot_tui.fleet.planned.warnings.values import PlanWarning
 
 
 @json_keys(succeeded="good", message="sentence")

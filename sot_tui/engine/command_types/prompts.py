@@ -1,11 +1,9 @@
 """Commands that complete a prompt, attach files to it, give it to an agent, and manage the agent's queue."""
 
-from __future__ import annotations
-
 from dataclasses import field
 from typing import Self
 
-from sot_tui.agents.prompts.attachments import AttachmentPart  # noqa: TC001  (a command is read by its types)
+from sot_tui.agents.prompts.attachments import AttachmentPart
 from sot_tui.base.json_values import OMITTED_IF_EMPTY, json_keys
 from sot_tui.engine.command_types.command import (
     READS,

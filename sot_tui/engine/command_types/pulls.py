@@ -4,8 +4,6 @@ These commands can be slow, as they wait for the network and for the project's c
 background job and returns at once. The caller then repeats `WaitForPullRequestJob` until the job is done.
 """
 
-from __future__ import annotations
-
 from dataclasses import field
 from typing import Self
 

@@ -1,7 +1,5 @@
 """Commands for reading an agent's changes, and for storing the user's review of them."""
 
-from __future__ import annotations
-
 from sot_tui.engine.command_types.command import READS, USER_ONLY, WRITES, Command, CommandOutcome, ResultWithErrorField
 from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.engine.command_types.terminals import UsesCallerEnvironment

@@ -1,13 +1,14 @@
-"""Commands for a project that runs its tasks on a server. `git/merges/pending/offers.py` explains copy, home and offer."""
+"""Commands for a project that runs its tasks on a server.
 
-from __future__ import annotations
+`git/merges/pending/offers.py` explains copy, home and offer.
+"""
 
 from sot_tui.engine.command_types.command import READS, Command, CommandOutcome, ResultWithErrorField
 from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.engine.command_types.terminals import UsesCallerEnvironment
-from sot_tui.fleet.planned.warnings.values import PlanWarning  # noqa: TC001  (decoding uses it)
-from sot_tui.servers.arrival_values import Arrival  # noqa: TC001  (as above)
-from sot_tui.servers.values import (  # noqa: TC001  (as above)
+from sot_tui.fleet.planned.warnings.values import PlanWarning
+from sot_tui.servers.arrival_values import Arrival
+from sot_tui.servers.values import (
     BranchUpdate,
     CopyProposal,
     Secrets,

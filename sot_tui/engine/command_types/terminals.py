@@ -1,12 +1,10 @@
 """Commands that start, end and inspect terminals."""
 
-from __future__ import annotations
-
 from dataclasses import field
 from typing import Self
 
 from sot_tui.agents import catalog
-from sot_tui.agents.conversations import PastConversation  # noqa: TC001  (the socket reads a command by its types)
+from sot_tui.agents.conversations import PastConversation
 from sot_tui.base.json_values import OMITTED_IF_EMPTY, json_keys
 from sot_tui.engine.command_types.command import (
     READS,

@@ -1,18 +1,12 @@
 """Tells the control socket's clients when the agent registry or hosts.toml changes (docs/reference/socket.md)."""
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Mapping
 
 from sot_tui.comm import registry
 from sot_tui.engine.control_socket.ops.about import hash_hosts_file
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.engine.executors import ThreadRunner
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.engine.executors import ThreadRunner
 
 POLL_SECS = 1.5
 """How often the registry is polled for changes to broadcast to clients (docs/reference/socket.md)."""

@@ -6,26 +6,21 @@ refuses connections is stale, and only the holder of the daemon lock removes it.
 creation. The synchronous functions here do blocking I/O.
 """
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import os
 import socket
 import stat
 import sys
+from collections.abc import Awaitable
 from contextlib import suppress
 from enum import Enum
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from sot_tui.base.disk import FILE_MODE
 from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.client import endpoints
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable
-
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 BACKLOG = 1024
 """The listen backlog. Beyond it, many clients believe that their connection is open when it is not."""

@@ -1,14 +1,9 @@
 """Numbers the events that the daemon broadcasts, and keeps the latest ones for clients that reconnect."""
 
-from __future__ import annotations
-
 from collections import deque
-from typing import TYPE_CHECKING
+from collections.abc import Mapping
 
 from sot_tui.client import client as wire
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
 
 REPLAY_EVENTS = 256
 """How many recent events are kept to replay to a client that reconnects."""

@@ -7,16 +7,15 @@ too, and messages for those machines go out over them (`engine.mail.hub`). The s
 daemon. At shutdown, running requests get a limited time to finish.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 import secrets
 import socket
 from collections import deque
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 from weakref import WeakValueDictionary
 
 from sot_tui.base import paths, peers, processes
@@ -34,18 +33,13 @@ from sot_tui.engine.control_socket.ops.request import InvalidRequestPayload, OpC
 from sot_tui.engine.control_socket.ops.table import build_op_table
 from sot_tui.engine.control_socket.replay import EventReplayBuffer
 from sot_tui.engine.executors import GrowingThreadPool
-from sot_tui.engine.mail.filer import InboxDeliverer
+from sot_tui.engine.mail.filer import InboxDeliverer, OfferToLinks
 from sot_tui.engine.mail.hub import MailHub
 from sot_tui.engine.service_supervisor import wait_for_next_poll
 from sot_tui.identity import ancestry
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping, Sequence
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.engine.mail.filer import OfferToLinks
-    from sot_tui.engine.terminals.row import Row
-    from sot_tui.engine.terminals.row_manager import RowManager
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.engine.terminals.row import Row
+lazy from sot_tui.engine.terminals.row_manager import RowManager
 
 HELLO_SECS = 10.0
 """How long a new connection has to send its hello (docs/reference/socket.md)."""

@@ -4,22 +4,17 @@ The daemon stops its engine as on SIGTERM and calls `exec`, so that a supervisor
 throughout. Its locks stay open across the call. No dashboard can take over meanwhile, and commands wait for it.
 """
 
-from __future__ import annotations
-
 import os
-from typing import TYPE_CHECKING, NamedTuple
+from collections.abc import Mapping, MutableMapping
+from typing import NamedTuple
 
 from sot_tui.base.process_backends import posix_lock
 from sot_tui.client.daemon_lock import HeldDaemonLock
 from sot_tui.engine.daemon import installed_build
 from sot_tui.engine.jobs.worker_process import BusyWorkers
 from sot_tui.fleet.merges import MergeState
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping, MutableMapping
-
-    from sot_tui.base.clock import Clock
-    from sot_tui.engine.service import Engine
+lazy from sot_tui.base.clock import Clock
+lazy from sot_tui.engine.service import Engine
 
 CHECK_WAIT_SECS = 600.0
 """How long checks and reviews may delay the switch. They can be repeated, and all later jobs wait for them."""

@@ -6,16 +6,14 @@ socket. On a signal, work in progress gets a limited time to finish, and the age
 it stops in the same way and becomes the new build (`build_switch.py`).
 """
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import os
 import signal
 import socket as sockets
 import sys
+from collections.abc import MutableMapping
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from sot_tui.base import about, paths, preload, start_lock
 from sot_tui.base.errors import SotError, describe_error
@@ -34,11 +32,7 @@ from sot_tui.engine.service import Engine
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_any_event, wait_for_event, wait_for_next_poll
 from sot_tui.engine.steady_loop import SteadyEventLoop
 from sot_tui.fleet.values.engine import EngineRole
-
-if TYPE_CHECKING:
-    from collections.abc import MutableMapping
-
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 PREDECESSOR_SECS = 10.0
 """How long to wait for an engine that still holds the lock; its shutdown takes no longer."""

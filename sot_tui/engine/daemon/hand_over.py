@@ -6,13 +6,12 @@ whether it came up, and reports that in one line. Nothing here stops an agent, a
 start a daemon.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import sys
 from collections import Counter
-from typing import TYPE_CHECKING
+from collections.abc import Mapping
+lazy import subprocess
 
 from sot_tui.base import paths, program
 from sot_tui.base.plurals import pluralize
@@ -27,14 +26,9 @@ from sot_tui.fleet.status.reviews import RUNNING
 from sot_tui.fleet.terminals import classify_terminal_program
 from sot_tui.git.checks.check import CheckState
 from sot_tui.setup import services
-
-if TYPE_CHECKING:
-    import subprocess
-    from collections.abc import Mapping
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.engine.executors import ThreadRunner
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.engine.executors import ThreadRunner
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 DAEMON_START_SECS = 3.0
 """How long the daemon gets to take over; it usually needs one second."""

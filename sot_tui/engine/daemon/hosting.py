@@ -9,10 +9,8 @@ A read-only engine updates no `last_seen` time, marks no mail as read and writes
 write, giving the reason.
 """
 
-from __future__ import annotations
-
+from collections.abc import Mapping
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from sot_tui.base import machine_name
 from sot_tui.base.errors import RefusedError, SotError
@@ -25,11 +23,7 @@ from sot_tui.fleet.values.engine import EngineRole
 from sot_tui.identity import ancestry
 from sot_tui.migrations.home.start import migrate_for_engine
 from sot_tui.migrations.runner import MigrationError
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 TAKE_OVER_RETRY_SECS = 1.0
 """How often a read-only engine tries to take over. A takeover must take at most three seconds."""

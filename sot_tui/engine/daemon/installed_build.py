@@ -5,23 +5,19 @@ once the files have settled, and a child process has loaded all of the new code.
 build must keep the module's name and its output.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os
 import sys
 import threading
+from collections.abc import Callable, Mapping
 from contextlib import suppress
-from typing import TYPE_CHECKING, NamedTuple, NoReturn
+from typing import NamedTuple, NoReturn
 
 from sot_tui.base import about, preload, processes, runner
 from sot_tui.engine.executors import SingleThreadExecutor
 from sot_tui.engine.service_supervisor import wait_for_next_poll
 from sot_tui.setup.libraries import describe_library_conflict
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
 
 POLL_SECS = 2.0
 _PROBE_TIMEOUT_SECS = 120.0

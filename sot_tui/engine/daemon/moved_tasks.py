@@ -3,12 +3,11 @@
 Each step changes only what still has the old path, so an interrupted run can be repeated. No prompt's text is changed.
 """
 
-from __future__ import annotations
-
 import json
 import os
+from collections.abc import Collection, Mapping
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from sot_tui.base import paths
 from sot_tui.base.errors import SotError
@@ -22,12 +21,8 @@ from sot_tui.git.outcomes import known_repositories
 from sot_tui.git.outcomes.folder_ids import read_folder_id
 from sot_tui.git.outcomes.task_records import edit_task_records, read_task_records
 from sot_tui.git.working_copy import approval
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Mapping
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.git.decisions.decisions import DecidedWork
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.git.decisions.decisions import DecidedWork
 
 _FILES_WITH_PATHS = (
     "checks.json",

@@ -5,12 +5,10 @@ that say who owns an address; `moved_tasks.py` has the rest. Only this machine's
 replaced atomically, so an interrupted run can simply be repeated.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from sot_tui.base import machine_name, paths
 from sot_tui.base.errors import RefusedError
@@ -24,12 +22,8 @@ from sot_tui.engine.terminals.store import TerminalRecordStore
 from sot_tui.fleet import former_names
 from sot_tui.identity import self_files, session_identity, user_check
 from sot_tui.migrations.home.start import migrate_for_engine
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.comm.registry_json import Registry
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.registry_json import Registry
 
 
 def rewrite_paths_after_folder_move(home: CommHome, environ: Mapping[str, str], old: str, new: str = "") -> str:

@@ -4,31 +4,25 @@ A process is signalled only while the kernel shows that it holds the engine's lo
 a daemon that runs as a service is restarted by its service manager, so that it stays supervised.
 """
 
-from __future__ import annotations
-
 import fcntl
 import os
 import signal
 import subprocess
 import sys
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
-from typing import TYPE_CHECKING
 
 from sot_tui.base import about, paths, peers, processes, runner
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.client import client as wire, daemon_lock, endpoints, versions
+from sot_tui.client.daemon_lock import DaemonLockHolder
 from sot_tui.client.local_engine import LocalEngineClient
 from sot_tui.comm import names
 from sot_tui.engine.terminals.environment import environment_origin
 from sot_tui.fleet.reading import scan
 from sot_tui.identity import ancestry, user_check
 from sot_tui.setup import services
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Mapping, Sequence
-
-    from sot_tui.client.daemon_lock import DaemonLockHolder
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 EXIT_TIMEOUT_SECS = 15.0
 """How long a daemon gets to exit; it drains for ten seconds at most."""

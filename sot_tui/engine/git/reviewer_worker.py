@@ -1,7 +1,5 @@
 """The process that runs one review. It stops the reviewer when the engine closes the socket."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from sot_tui.base.json_values import decode_value

@@ -4,13 +4,11 @@ Git runs for a folder when it first appears, when an agent in it ends a turn, wh
 selects it. The selected folder never waits for the others. While no dashboard is open, git does not run at all.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
+from collections.abc import Callable, Iterable
 from functools import cache
 from time import monotonic
-from typing import TYPE_CHECKING
 
 from sot_tui.engine.checks.service import CheckService
 from sot_tui.engine.comm.home_scan import MessageFolderScanner
@@ -24,12 +22,8 @@ from sot_tui.fleet.turns.events import Turn
 from sot_tui.fleet.values.states import State
 from sot_tui.git import changes
 from sot_tui.git.conflict_forecast import ConflictForecast, ConflictForecaster
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
-
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.fleet.agent_view import AgentView
 
 STAT_SECS = 2.0
 """How often to check the modification times of a few files in each `.git`."""

@@ -1,19 +1,13 @@
 """Takes a conversation out of the search index soon after its file has gone, whether or not anybody searches."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable
 from time import thread_time
-from typing import TYPE_CHECKING
 
 from sot_tui.engine.features import add_service
 from sot_tui.history import index
 from sot_tui.history.files import TranscriptArchive
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.engine.core import EngineCore
+lazy from sot_tui.engine.core import EngineCore
 
 CHECK_SECS = 10.0
 _PAUSE_PER_CPU_SECOND = 500

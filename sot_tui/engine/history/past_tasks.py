@@ -1,10 +1,9 @@
 """Lists the recent tasks with their outcomes, from the list and the repositories' records. Call it in a thread."""
 
-from __future__ import annotations
-
 import os
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from sot_tui.base.errors import SotError, UnreadableError
 from sot_tui.engine.client import LANDED, NO_CHANGE, REJECTED, REMOVED, STILL_OPEN, UNKNOWN_OUTCOME, PastTask
@@ -15,13 +14,8 @@ from sot_tui.fleet.user_marks import UserMarks
 from sot_tui.git.outcomes import judging
 from sot_tui.git.outcomes.judging import Whereabouts
 from sot_tui.git.outcomes.known_repositories import read_known_repositories
-from sot_tui.git.outcomes.task_records import Outcome
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
-
-    from sot_tui.fleet.values.fleet import Fleet
-    from sot_tui.git.outcomes.task_records import TaskRecord, TaskRecords
+from sot_tui.git.outcomes.task_records import Outcome, TaskRecord, TaskRecords
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 _OUTCOME_OF_PHASE = {Phase.LANDED: LANDED, Phase.REJECTED: REJECTED}
 _WORDS = {

@@ -4,15 +4,17 @@ A log is opened only if it belongs to a listed agent, or if a search has reporte
 each request from another machine costs a round trip.
 """
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import replace
 from time import monotonic
-from typing import TYPE_CHECKING
 
 from sot_tui.agents.transcripts.reading import logs
-from sot_tui.agents.transcripts.reading.entries import LogReplacedError, entry_matches_query
+from sot_tui.agents.transcripts.reading.entries import (
+    LogReplacedError,
+    TranscriptEntry,
+    TranscriptReader,
+    entry_matches_query,
+)
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.task_text import TRIAL_START
 from sot_tui.engine.client import (
@@ -40,11 +42,9 @@ from sot_tui.engine.outcomes.tracker import OutcomeTracker
 from sot_tui.fleet.values.engine import EngineRole
 from sot_tui.history import finished, merge_status, search, substitute_folder
 from sot_tui.history.files import TranscriptArchive
-
-if TYPE_CHECKING:
-    from sot_tui.agents.transcripts.reading.entries import TranscriptEntry, TranscriptReader
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.engine.history.past_tasks import list_past_tasks
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 ABANDONED_SECS = 10.0
 """A search is stopped when nobody has fetched its results for this long."""
@@ -199,8 +199,6 @@ def _collect_finished_work(archive: TranscriptArchive, request: ListFinishedWork
 
 
 def _add_past_tasks(core: EngineCore, work: FinishedTasksThisWeek, since: float) -> FinishedTasksThisWeek:
-    from sot_tui.engine.history.past_tasks import list_past_tasks  # noqa: PLC0415  (not in the first frame)
-
     tasks, damage = list_past_tasks(core.environ, core.fleet, since, core.home.clock.now())
     warning = f"What became of some tasks is unknown: {damage}" if damage else work.warning
     return replace(work, past_tasks=tasks, warning=warning)

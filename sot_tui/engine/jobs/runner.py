@@ -4,13 +4,9 @@ A job starts when its lane has room, in the order of submission. A feature whose
 them, and submits the unfinished ones again.
 """
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable
+from typing import NamedTuple
 
 
 class _Job(NamedTuple):

@@ -1,25 +1,20 @@
 """What runs in every worker process: its end of the socket to the engine, and its progress reports."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal
 import socket
 import time
+from collections.abc import Callable
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from sot_tui.agents.occupant import AgentOrShellInFolder
 from sot_tui.base import about
 from sot_tui.base.errors import RefusedError, describe_error
 from sot_tui.base.json_values import decode_value, encode_value
 from sot_tui.git import project
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.git.merges.context import MergeStage
+lazy from sot_tui.git.merges.context import MergeStage
 
 _REPORT_SECS = 0.1
 _WAITING_REPORT_SECS = 1.0

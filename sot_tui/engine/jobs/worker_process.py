@@ -5,16 +5,15 @@ requested the job, and stopping or killing the engine never interrupts them half
 exchange JSON lines over a socket pair. The engine never signals a worker; it only closes that socket.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import socket
 import subprocess
 import sys
 import threading
+from collections.abc import Awaitable, Callable, Iterator, Mapping
 from contextlib import contextmanager
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from sot_tui.base import about
 from sot_tui.base.errors import RefusedError, SotError, describe_error
@@ -24,14 +23,9 @@ from sot_tui.engine.commands import CommandContext
 from sot_tui.engine.terminals.environment import environment_origin
 from sot_tui.fleet import labels, occupants
 from sot_tui.fleet.values.registry import RegistryReadStatus
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Iterator, Mapping
-
-    from sot_tui.agents.occupant import AgentOrShellInFolder
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.engine.executors import ThreadRunner
-
+lazy from sot_tui.agents.occupant import AgentOrShellInFolder
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.engine.executors import ThreadRunner
 
 _MAX_LINE_BYTES = 1 << 26
 

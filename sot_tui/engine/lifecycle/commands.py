@@ -1,9 +1,5 @@
 """Handlers of the commands that accept and reject a task, and take that back."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine.client import AcceptTask, CommandOutcome, EventTopic, RejectTask, ReopenTask, StopAgentTerminal
 from sot_tui.engine.commands import CommandContext, command_handler
@@ -18,11 +14,9 @@ from sot_tui.fleet.lifecycle.status import decide_agent_phase
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.turns.last_turn import mark_present
 from sot_tui.git.decisions.decisions import Decision
-
-if TYPE_CHECKING:
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values.fleet import Fleet
-    from sot_tui.git.changes import GitSnapshot
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.git.changes import GitSnapshot
 
 
 def find_task_agent(context: CommandContext, key: str) -> AgentView:

@@ -5,10 +5,9 @@ leaves each further message to the agent's own rules. Nothing that was filed is 
 else goes on. The counts are kept in memory, so a restart only delays the end.
 """
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING, NamedTuple
+from collections.abc import Collection, Sequence
+from typing import NamedTuple
 
 from sot_tui.engine.client import EventTopic
 from sot_tui.engine.lifecycle.versions import read_version
@@ -16,12 +15,8 @@ from sot_tui.engine.planned.store import TaskStore
 from sot_tui.fleet.checks.current import has_local_work
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.peer_mail import count_senders
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Sequence
-
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.fleet.agent_view import AgentView
 
 MAX_IDLE_MESSAGES = 8
 """How many messages two agents may send each other, in all, while neither gets a prompt or changes a file."""

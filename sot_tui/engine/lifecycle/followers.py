@@ -1,9 +1,7 @@
 """Records with each rejection which tasks still build on it, so that their phase can say so without running git."""
 
-from __future__ import annotations
-
+from collections.abc import Collection, Mapping
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import SotError
 from sot_tui.engine.lifecycle.store import DecisionStore
@@ -14,13 +12,9 @@ from sot_tui.git import checkout
 from sot_tui.git.checks.inputs import find_repository_without_git
 from sot_tui.git.decisions.recording import identify_repository
 from sot_tui.git.decisions.rejected import RejectedWorkFinder
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Mapping
-
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.git.decisions.decisions import DecidedWork, Decision
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.git.decisions.decisions import DecidedWork, Decision
 
 
 class FollowerTracker:

@@ -1,20 +1,14 @@
 """The engine's decisions about tasks. Every change is saved to disk before it is shown."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Mapping
 from functools import partial
-from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import RefusedError, UnreadableError
 from sot_tui.fleet.roster import get_roster
 from sot_tui.git.decisions import decision_file
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.git.decisions.decisions import Decision
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.git.decisions.decisions import Decision
 
 MAX_PAST_ACCEPTANCES = 1000
 """An acceptance outlasts its task, for an undo. The oldest are dropped. A rejection guards for good, and stays."""

@@ -4,11 +4,9 @@ It resumes a resting task that has mail, and tells an asker once no answer can c
 follows from its phase. The usual wake then tells it about the mail.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
-from typing import TYPE_CHECKING
+from collections.abc import Callable
 
 from sot_tui.base.errors import SotError
 from sot_tui.client import replying
@@ -25,12 +23,8 @@ from sot_tui.fleet.lifecycle.phases import Cause, Phase
 from sot_tui.fleet.lifecycle.status import get_task_status
 from sot_tui.fleet.planned.resuming import list_tasks_to_resume
 from sot_tui.fleet.roster import get_roster
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.fleet.agent_view import AgentView
 
 POLL_SECS = 1.0
 RETRY_SECS = 60.0

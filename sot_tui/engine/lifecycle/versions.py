@@ -3,12 +3,10 @@
 The files are read after each turn, and when a check or a dashboard's git status has found them changed.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable, Collection
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.engine.comm.home_scan import MessageFolderScanner
@@ -24,14 +22,10 @@ from sot_tui.fleet.turns.last_turn import get_turn, mark_present
 from sot_tui.git import changes
 from sot_tui.git.decisions import recording
 from sot_tui.git.status import GitStatus
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Collection
-
-    from sot_tui.agents.sessions.turn_mark import TurnMark
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.git.decisions.decisions import DecidedWork, Decision
+lazy from sot_tui.agents.sessions.turn_mark import TurnMark
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.git.decisions.decisions import DecidedWork, Decision
 
 PAUSE_SECS = 0.1
 

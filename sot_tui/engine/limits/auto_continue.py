@@ -3,11 +3,9 @@
 The prompt waits in the agent's queue, where it is stored, shown, cancelled and sent once like any other.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable
 from contextlib import ExitStack
-from typing import TYPE_CHECKING
 
 from sot_tui.engine.client import EventTopic, SendPromptResult
 from sot_tui.engine.features import add_service
@@ -22,12 +20,8 @@ from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.turns.last_turn import get_turn, has_gone_on, mark_present
 from sot_tui.fleet.values.prompts import Continuation
 from sot_tui.fleet.values.states import State
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.fleet.agent_view import AgentView
 
 FIRST_RETRY_SECS = 15.0
 MAX_RETRIES = 8

@@ -5,15 +5,13 @@ An agent gets this prompt at most once per interruption. It can also be moved to
 A move copies the conversation to that account. A different copy that is already there is backed up first.
 """
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import os
 import shutil
+from collections.abc import Mapping
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog, conversations
 from sot_tui.base import paths
@@ -46,14 +44,10 @@ from sot_tui.fleet.status.stopped_agents import (
 )
 from sot_tui.fleet.values.prompts import CONTINUE_PROMPT, Continuation
 from sot_tui.fleet.values.states import State
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.engine.terminals.row_manager import RowManager
-    from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.engine.terminals.row_manager import RowManager
+lazy from sot_tui.fleet.agent_view import AgentView
 
 
 class UsageLimitHandler:

@@ -1,20 +1,15 @@
 """The hand-overs in progress, in `tui/hand-overs.json`. Each step is saved before it runs, and can be repeated."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Mapping
 from functools import partial
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from sot_tui.base import paths
 from sot_tui.base.json_file import JsonFile
 from sot_tui.base.json_values import decode_stored, encode_value
 from sot_tui.base.race_points import notify_test_of_race_point
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.engine.core import EngineCore
+lazy from sot_tui.engine.core import EngineCore
 
 STOPPING = "stopping"
 STARTING = "starting"

@@ -1,26 +1,29 @@
 """Writes the file from which a successor learns the task, the conversation and the state of the work."""
 
-from __future__ import annotations
-
 import os
 import re
-from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog
 from sot_tui.agents.definition import expand_home
 from sot_tui.agents.project_rules import AgentInProject, DeniedFiles
-from sot_tui.agents.transcripts.reading.entries import ANSWER, CALL, MAIL, NOTE, PROMPT, REFUSED, TRIED
+from sot_tui.agents.transcripts.reading.entries import (
+    ANSWER,
+    CALL,
+    MAIL,
+    NOTE,
+    PROMPT,
+    REFUSED,
+    TRIED,
+    ConversationExcerpt,
+)
 from sot_tui.agents.transcripts.summaries.wording import format_hand_over_opening
 from sot_tui.base import paths
 from sot_tui.base.text import sanitize_line, sanitize_lines
 from sot_tui.engine.terminals.conversation_excerpts import TASK_FILE, read_agent_conversation
 from sot_tui.fleet import labels
 from sot_tui.git import changes, git, summary
-
-if TYPE_CHECKING:
-    from sot_tui.agents.transcripts.reading.entries import ConversationExcerpt
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.fleet.agent_view import AgentView
 
 MAX_CONVERSATION_CHARS = 60_000
 MAX_FILES = 200

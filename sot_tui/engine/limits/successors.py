@@ -4,13 +4,11 @@ The first agent has exited before the successor starts. The hand-over is complet
 prompt; if it ends before that, the first agent resumes. A restarted engine goes on from the journal's step.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING
 
 from sot_tui.agents import arguments, catalog, conversations, custom_agents
 from sot_tui.agents.adapters.lookup import get_adapter
@@ -47,16 +45,12 @@ from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values.states import State
 from sot_tui.git.reviews.reviewer_run import locate_agent
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-
-    from sot_tui.agents.definition import Argv
-    from sot_tui.agents.project_rules import AgentInProject
-    from sot_tui.comm.home import CommHome
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.engine.prompts.queues import PromptQueueStore
-    from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.agents.definition import Argv
+lazy from sot_tui.agents.project_rules import AgentInProject
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.engine.prompts.queues import PromptQueueStore
+lazy from sot_tui.fleet.agent_view import AgentView
 
 START_SECS = 120.0
 """How long a successor may show no sign of life. Time at a dialog does not count."""

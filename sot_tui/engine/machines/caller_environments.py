@@ -3,20 +3,14 @@
 They determine where the engine looks for agent programs, settings and conversations.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Mapping
 from functools import partial
-from typing import TYPE_CHECKING
 
 from sot_tui.agents.definition import expand_home
 from sot_tui.engine.terminals.environment import agent_shell, environment_origin
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.engine.client import CommandOrigin
-    from sot_tui.engine.core import EngineCore
+lazy from sot_tui.engine.client import CommandOrigin
+lazy from sot_tui.engine.core import EngineCore
 
 KEPT_SECS = 60.0
 SHELL_KEPT_SECS = 10.0

@@ -5,13 +5,12 @@ reply was lost is never sent again: after reconnecting, the client asks the daem
 event loop only. It never blocks that loop.
 """
 
-from __future__ import annotations
-
 import asyncio
 import secrets
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Any, NamedTuple, Self, cast
+from typing import Any, NamedTuple, Self, cast
 
 from sot_tui.base.errors import SotError
 from sot_tui.base.text import sanitize_line
@@ -24,7 +23,7 @@ from sot_tui.client.machines.status import (
     MachineUnreachable,
 )
 from sot_tui.comm import names
-from sot_tui.engine.client import Command, TerminalUnavailable
+from sot_tui.engine.client import Command, TerminalUnavailable, TerminalViewer
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.machines import decoding
 from sot_tui.engine.machines.remote_terminal import OPENING_REQUESTS, RemoteTerminal
@@ -34,14 +33,8 @@ from sot_tui.engine.window.window_client import CollectedReply, DaemonRefusal, R
 from sot_tui.fleet.values.engine import EngineRole
 from sot_tui.fleet.values.fleet import Fleet
 from sot_tui.identity import ancestry, user_check
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-
-    from sot_tui.client.machines.stored import RemoteMachine
-    from sot_tui.comm.home import CommHome
-    from sot_tui.engine.client import TerminalViewer
-
+lazy from sot_tui.client.machines.stored import RemoteMachine
+lazy from sot_tui.comm.home import CommHome
 
 RECONNECT_PAUSES = (0.2, 1.0, 2.0, 4.0, 8.0, 15.0)
 """The seconds between attempts to reconnect; the last is repeated."""

@@ -1,9 +1,7 @@
 """Validates data from another machine's daemon, and removes the parts that are unsafe for this dashboard to use."""
 
-from __future__ import annotations
-
 from types import MappingProxyType
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from sot_tui.base import json_values
 from sot_tui.base.errors import SotError
@@ -11,11 +9,9 @@ from sot_tui.base.text import sanitize_line
 from sot_tui.client.machines import untrusted
 from sot_tui.engine.client import TerminalUnavailable
 from sot_tui.engine.terminals import last_screen
-
-if TYPE_CHECKING:
-    from sot_tui.agents.sessions.session import Session
-    from sot_tui.engine.window.window_client import CollectedReply
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.agents.sessions.session import Session
+lazy from sot_tui.engine.window.window_client import CollectedReply
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 ENTRIES_LIMIT = 5000
 """The most agents, terminals, requests and so on that are accepted from one machine, each."""

@@ -4,11 +4,10 @@ The daemon pushes screens (`engine/control_socket/ops/terminal_relay.py`), and k
 responses. So a typed key appears on screen after one round trip, even while earlier keys are still in transit.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Iterable
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, cast
+from typing import Any, cast
 
 from sot_tui.base.errors import SotError
 from sot_tui.base.text import sanitize_line
@@ -18,12 +17,8 @@ from sot_tui.engine.control_socket.ops.terminal_relay import PUSHED_SCREEN_ID, U
 from sot_tui.engine.machines import decoding
 from sot_tui.engine.terminals.capsule import capsule_protocol
 from sot_tui.engine.terminals.capsule.capsule_client import CapsuleClient, CapsuleUnreachable
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from sot_tui.engine.machines.ssh_connection import SshDaemonConnection
-    from sot_tui.engine.terminals.terminal_values import KeyPress, MouseInput, TerminalSnapshot
+lazy from sot_tui.engine.machines.ssh_connection import SshDaemonConnection
+lazy from sot_tui.engine.terminals.terminal_values import KeyPress, MouseInput, TerminalSnapshot
 
 RESPONSE_SECS = 30.0
 """How long a request may take. It is generous, because a dead connection is noticed by its silence first."""

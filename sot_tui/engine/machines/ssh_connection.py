@@ -4,11 +4,11 @@ Everything travels in this one session, however many terminals are open, so sshd
 other machine is untrusted: its requests are ignored, every buffer is bounded, and anything malformed ends the session.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable, Mapping
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, NamedTuple, Self
+from typing import Any, NamedTuple, Self
+lazy from subprocess import Popen
 
 from sot_tui.base import json_values
 from sot_tui.client.machines import ssh, untrusted
@@ -17,16 +17,10 @@ from sot_tui.client.machines.status import MachineUnreachable
 from sot_tui.engine.machines import decoding
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
 from sot_tui.engine.window.window_client import RequestNotSent, WindowClient
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-    from subprocess import Popen
-
-    from sot_tui.client.machines.stored import RemoteMachine
-    from sot_tui.comm.home import CommHome
-    from sot_tui.engine.executors import ThreadRunner
-    from sot_tui.fleet.values.fleet import Fleet
-
+lazy from sot_tui.client.machines.stored import RemoteMachine
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.engine.executors import ThreadRunner
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 SILENCE_SECS = 10.0
 """A connection is dead after this long without a byte. The daemon sends something every four seconds."""

@@ -1,9 +1,5 @@
 """Decides whether new mail may start an agent's turn now, for the wake and for the other notices alike."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from sot_tui.agents import catalog
 from sot_tui.agents.report import WORKING
 from sot_tui.engine.planned.places import Places
@@ -13,10 +9,8 @@ from sot_tui.fleet.lifecycle.waits import NO_PLACE
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.terminals import LOADING, is_loading_conversation
 from sot_tui.wake import policy
-
-if TYPE_CHECKING:
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.fleet.agent_view import AgentView
 
 
 def admit_mail(core: EngineCore, address: str) -> str:

@@ -1,10 +1,8 @@
 """Handlers of the commands for messages and drafts."""
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
-from typing import TYPE_CHECKING
 
 from sot_tui.engine.answers import mail_questions
 from sot_tui.engine.client import CommandOutcome, EventTopic
@@ -17,9 +15,6 @@ from sot_tui.engine.mail.user_store import open_user_store
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet.roster import get_roster
 from sot_tui.identity import announced_mail, scratch
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 
 @command_handler(mail.SendMessage, log=EventTopic.MAIL)

@@ -5,24 +5,18 @@ cursor moves past the unread lines, and the questions in both directions are clo
 `state/skipped-ADDRESS.txt` lists the skipped lines, so that they are not shown as read.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
+from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from sot_tui.base.clock import format_timestamp, parse_timestamp
 from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.client import replying, routes
 from sot_tui.comm import cursor, frames, inbox, questions, registry
 from sot_tui.identity import operators, scratch
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.engine.client import InboxMessage
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.engine.client import InboxMessage
 
 _NO_ANSWER = questions.QuestionReply(questions.UNANSWERED, "the agent that you asked is gone, so no answer will come")
 

@@ -1,22 +1,15 @@
 """Finds out from an agent's log why it has not read the mail of which it was notified."""
 
-from __future__ import annotations
-
 import re
-from typing import TYPE_CHECKING
+from collections.abc import Iterable
 
 from sot_tui.agents.transcripts.reading import logs
-from sot_tui.agents.transcripts.reading.entries import CALL, NOTE, RAN, RESULT
+from sot_tui.agents.transcripts.reading.entries import CALL, NOTE, RAN, RESULT, TranscriptEntry
 from sot_tui.base.clock import parse_timestamp
 from sot_tui.base.text import sanitize_line
 from sot_tui.fleet.queries.agent_log import find_transcript
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from sot_tui.agents.transcripts.reading.entries import TranscriptEntry
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.fleet.agent_view import AgentView
 
 ERROR_CHARS = 300
 _POLL = re.compile(r"\bsot-tui'? poll\b|\bcomm-poll\.sh\b")

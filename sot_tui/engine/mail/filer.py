@@ -11,28 +11,23 @@ no other request. Messages that arrive while their inbox is being written are wr
 A message is not appended if its sender would time out before the reply.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.errors import UsageError
 from sot_tui.client import client as wire, endpoints, topology
 from sot_tui.client.links import FORWARD_GRACE_SECS, NOT_HERE
 from sot_tui.comm import frames, inbox, inbox_lock, mounts, names, registry
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.engine.executors import ThreadRunner
 
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Mapping, Sequence
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.engine.executors import ThreadRunner
-
-    OfferToLinks = Callable[["DeliveryRequest"], Awaitable["InboxDeliverySuccess | InboxDeliveryFailure"]]
-    """Offers a message to every machine linked to this hub, and returns their combined result (RT2-03)."""
+type OfferToLinks = Callable[["DeliveryRequest"], Awaitable["InboxDeliverySuccess | InboxDeliveryFailure"]]
+"""Offers a message to every machine linked to this hub, and returns their combined result (RT2-03)."""
 
 REPO = "daemon"
 """The project name written in messages that a daemon files (docs/reference/socket.md)."""

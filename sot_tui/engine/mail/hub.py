@@ -5,25 +5,19 @@ and their responses are combined into one result (RT2-03). A response counts onl
 and before the timeout. The hub stops waiting for a machine that disconnects. Messages are never stored or sent twice.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import count
-from typing import TYPE_CHECKING
 
 from sot_tui.base.text import sanitize_line
 from sot_tui.client import client as wire, links, topology
 from sot_tui.client.links import LinkDeliveryRefused, LinkDeliveryTimedOut, MessageDeliveredOverLink
 from sot_tui.comm import inbox_lock
 from sot_tui.engine.mail.filer import DeliveryRequest, InboxDeliveryFailure, InboxDeliverySuccess
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping, Sequence
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.engine.control_socket.ops.connection import PeerConnection
-    from sot_tui.engine.executors import ThreadRunner
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.engine.control_socket.ops.connection import PeerConnection
+lazy from sot_tui.engine.executors import ThreadRunner
 
 OFFERS_LIMIT = 64
 """Maximum concurrent offers per link. Further offers wait for a slot until their own timeout."""

@@ -6,12 +6,11 @@ never forwarded. A lost link is reconnected with backoff, and ssh's last error l
 process and its children end with the engine.
 """
 
-from __future__ import annotations
-
 import asyncio
 import signal
+from collections.abc import Callable, Mapping
 from contextlib import suppress
-from typing import TYPE_CHECKING
+lazy from asyncio.subprocess import Process
 
 from sot_tui.base import runner
 from sot_tui.base.text import sanitize_line
@@ -22,13 +21,8 @@ from sot_tui.engine.control_socket.ops.request import InvalidRequestPayload
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.mail.filer import InboxDeliverer
 from sot_tui.engine.service_supervisor import cancel_and_wait
-
-if TYPE_CHECKING:
-    from asyncio.subprocess import Process
-    from collections.abc import Callable, Mapping
-
-    from sot_tui.client.endpoints import SshEndpoint
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.client.endpoints import SshEndpoint
+lazy from sot_tui.comm.home import CommHome
 
 GREETING_SECS = 30.0
 """Timeout for ssh to connect and for the hub to answer the hello."""

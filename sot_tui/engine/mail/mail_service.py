@@ -8,11 +8,9 @@ Any other line, even a malformed one, is displayed but never counts as unread (F
 text is included.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Collection, Mapping, Sequence
 from functools import cache, partial
-from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.text import sanitize_lines
@@ -30,6 +28,7 @@ from sot_tui.engine.client import (
     MessageKind,
     MessagePage,
     ReadInbox,
+    SendBroadcast,
 )
 from sot_tui.engine.mail import operator
 from sot_tui.engine.mail.earlier_mail import mark_if_skipped
@@ -38,13 +37,11 @@ from sot_tui.fleet import unopened_mail
 from sot_tui.fleet.reading import scan
 from sot_tui.fleet.values.mail import InboxSummary, MailCountStatus
 from sot_tui.identity import session_identity
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Mapping, Sequence
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.engine.client import SendBroadcast
-    from sot_tui.engine.core import EngineCore
+lazy from sot_tui.comm import questions
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.fleet import open_questions
+lazy from sot_tui.fleet.status import peer_mail
 
 BROADCAST_TARGET = "--broadcast"
 """The recipient shown in the FAILED line of a broadcast."""
@@ -81,9 +78,6 @@ class MailService:
         To save disk reads, only these inboxes are checked: the user's, those of the addresses in `due`, those without a
         reliable count yet, and those with unopened messages or open questions.
         """
-        from sot_tui.fleet import open_questions  # noqa: PLC0415  (keeps it out of startup time)
-        from sot_tui.fleet.status import peer_mail  # noqa: PLC0415  (as above)
-
         counts: dict[str, InboxSummary] = {}
         everyone = set(handles)
         previous_unopened = self._unopened
@@ -275,8 +269,6 @@ class MailService:
 
     def _move_cursor_past_shown_lines(self, handle: str) -> str:
         """Return an error or a warning for the user, or ""."""
-        from sot_tui.comm import questions  # noqa: PLC0415  (keeps it out of startup time)
-
         batch = inbox.read_unread_batch(self._home, handle)
         if isinstance(batch, inbox.InboxBusy):
             return ""  # the marks keep the count right, and the cursor catches up with the next message
@@ -299,9 +291,6 @@ class MailService:
         return batch.warning or batch.note
 
     def _list_answered_lines(self, handle: str) -> set[int]:
-        from sot_tui.comm import questions  # noqa: PLC0415  (keeps it out of startup time)
-        from sot_tui.fleet import open_questions  # noqa: PLC0415  (as above)
-
         try:
             asked = questions.read_questions(self._home, handle).values()
             return open_questions.list_answered_lines(asked, questions.read_replied_question_ids(self._home, handle))

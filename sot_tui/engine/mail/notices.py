@@ -8,11 +8,9 @@ repeats this with backoff until the hook has claimed the messages. For Codex, th
 the notice itself. It undoes the claim if Codex does not accept the notice. A busy session is left to `turn_notices`.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
 
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.channels import mail_signals
@@ -29,14 +27,10 @@ from sot_tui.fleet import notice_policy
 from sot_tui.fleet.lifecycle.status import explain_why_mail_must_wait
 from sot_tui.fleet.roster import get_roster
 from sot_tui.identity import announced_mail
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Mapping
-
-    from sot_tui.agents.adapters.server import AgentServer
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.engine.executors import ThreadRunner
-    from sot_tui.engine.sessions.session_watch import SessionWatcher
+lazy from sot_tui.agents.adapters.server import AgentServer
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.engine.executors import ThreadRunner
+lazy from sot_tui.engine.sessions.session_watch import SessionWatcher
 
 PAUSE_SECS = 0.1
 TICK_SECS = 1.0

@@ -6,20 +6,15 @@ terminals (ROW-09). The operator's registry entry names the mail folder as its p
 since states such as "working" apply only to agents.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, NamedTuple
+from collections.abc import Mapping
+from typing import NamedTuple
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.comm import names, registry
 from sot_tui.engine.client import CommandOutcome
 from sot_tui.identity import joining, operators, session_identity
 from sot_tui.identity.session_identity import SessionIdentity, UserIdentityFileAndProject
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 
 class UserMailIdentity(NamedTuple):

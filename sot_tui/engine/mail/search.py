@@ -5,9 +5,7 @@ found, and a caller cancels by not asking again. The search takes no lock and mo
 unreadable, or has more hits than are shown, is reported in a note.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Callable
 
 from sot_tui.base.text import compose
 from sot_tui.comm import frames, inbox_pages, names
@@ -15,12 +13,8 @@ from sot_tui.comm.inbox import InboxReadFailed
 from sot_tui.engine.client import InboxMessage, MailSearchPosition, MailSearchResult, SearchMail
 from sot_tui.engine.mail.earlier_mail import mark_if_skipped
 from sot_tui.engine.mail.mail_service import parse_message
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.engine.mail.user_store import UserMailStore
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.engine.mail.user_store import UserMailStore
 
 PART_BYTES = 1 << 20
 """Approximate bytes scanned per call: a few milliseconds of CPU, or tens if every line is a hit."""

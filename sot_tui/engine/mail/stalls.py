@@ -5,14 +5,12 @@ user's own writing. It has to last for `STALL_SECS`, during which one obstacle m
 notified gets that long again to start a turn, so mail that came late in its last turn is no reason.
 """
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING
+from collections.abc import Callable
 
 from sot_tui.agents import abilities
 from sot_tui.agents.channels import mail_signals
-from sot_tui.agents.sessions.session import INTERRUPTED
+from sot_tui.agents.sessions.session import INTERRUPTED, Session
 from sot_tui.engine.mail import failed_polls, waking
 from sot_tui.engine.terminals.capsule.capsule_client import CapsuleUnreachable
 from sot_tui.engine.terminals.editors import has_editor_open
@@ -24,16 +22,11 @@ from sot_tui.fleet.terminals import LOADING
 from sot_tui.fleet.values.mail import MailNoticeFailure
 from sot_tui.identity import announced_mail
 from sot_tui.wake import input_box, intake, leftovers, policy, prompt
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.agents.definition import AgentDefinition
-    from sot_tui.agents.sessions.session import Session
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.engine.terminals.services import TerminalServices
-    from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
-    from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.agents.definition import AgentDefinition
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.engine.terminals.services import TerminalServices
+lazy from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
+lazy from sot_tui.fleet.agent_view import AgentView
 
 TICK_SECS = 2.0
 STALL_SECS = 35.0

@@ -3,12 +3,11 @@
 Every method blocks. Call them from one worker thread only, because they share the indexes.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
+from collections.abc import Iterable, Sequence, Set as AbstractSet
 from dataclasses import replace
 from functools import lru_cache
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from sot_tui.base.errors import UnreadableError
 from sot_tui.comm import questions
@@ -32,13 +31,9 @@ from sot_tui.engine.mail.mail_service import parse_message
 from sot_tui.engine.mail.search import list_inboxes
 from sot_tui.engine.mail.user_store import UserMailStore, open_user_store
 from sot_tui.fleet import open_questions
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence, Set as AbstractSet
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 MAX_REACH = 500
 """The most messages that a page has on each side of its centre."""

@@ -5,17 +5,13 @@ model's last request, and a model at work may put it off. So when the turn is ov
 and whatever is still unread is announced as it would be to any idle session.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from sot_tui.identity import announced_mail
-
-if TYPE_CHECKING:
-    from sot_tui.agents.adapters.server import AgentServer
-    from sot_tui.agents.sessions.session import Session
-    from sot_tui.comm.home import CommHome
-    from sot_tui.comm.inbox import UnreadCount
+lazy from sot_tui.agents.adapters.server import AgentServer
+lazy from sot_tui.agents.sessions.session import Session
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.inbox import UnreadCount
 
 
 class _TurnNotice(NamedTuple):

@@ -1,10 +1,8 @@
 """Tells an asker that an agent has read its question and has not answered. Where there is a Stop hook, that does it."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog
 from sot_tui.base.clock import is_within
@@ -15,12 +13,8 @@ from sot_tui.engine.service_supervisor import wait_for_next_poll
 from sot_tui.fleet.evidence import SETTLE_SECS
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.turns.last_turn import is_between_turns
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.fleet.agent_view import AgentView
 
 
 async def report_unanswered_questions(core: EngineCore, mark_healthy: Callable[[], None]) -> None:

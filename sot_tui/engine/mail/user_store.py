@@ -8,14 +8,13 @@ An opened message is recorded by line number and hash, so a new or truncated inb
 opened. If that record is lost, the message only looks new again.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import threading
+from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from sot_tui.base import json_file, paths
 from sot_tui.base.clock import format_timestamp
@@ -25,12 +24,8 @@ from sot_tui.engine.client import EditorTempFile, InboxMessage, MessageBody, Mes
 from sot_tui.fleet import former_names, opened_mail, unopened_mail
 from sot_tui.fleet.opened_mail import OpenedMark
 from sot_tui.fleet.unopened_mail import UnopenedMessage
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.engine.core import EngineCore
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.engine.core import EngineCore
 
 MARKS_LIMIT = 20_000
 """How many of the newest opened marks are kept; about a mebibyte. Older ones stay until the cursor has passed them."""

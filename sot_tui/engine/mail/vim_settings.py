@@ -4,21 +4,16 @@ An agent in vim mode is never woken by typing, because it could take the wake-up
 does not always show the mode, so `engine.mail.waking` asks the settings too.
 """
 
-from __future__ import annotations
-
 import re
+from collections.abc import Mapping
 from contextlib import suppress
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from sot_tui.agents import catalog, conversations
 from sot_tui.base import paths
 from sot_tui.engine.terminals.environment import agent_accounts
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.engine.terminals.row import Row
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.engine.terminals.row import Row
 
 SETTINGS_LIMIT = 1 << 24
 """The most bytes read from an agent's settings file."""

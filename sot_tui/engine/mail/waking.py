@@ -7,11 +7,10 @@ the next check. Earlier wake-ups are remembered only in memory, so after a resta
 gets at most an Enter. No other code types without a request from the user, and this code types no other keys.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable, Mapping
 from contextlib import AsyncExitStack
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from sot_tui.agents.input_boxes import SHELL_MODE
 from sot_tui.base.clock import parse_timestamp
@@ -44,15 +43,11 @@ from sot_tui.wake.policy import (
     LastWakeRecord,
     ScheduledWakeAction,
 )
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-
-    from sot_tui.agents.sessions.session import Session
-    from sot_tui.comm.home import CommHome
-    from sot_tui.engine.executors import ThreadRunner
-    from sot_tui.engine.terminals.row_manager import RowManager
-    from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
+lazy from sot_tui.agents.sessions.session import Session
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.engine.executors import ThreadRunner
+lazy from sot_tui.engine.terminals.row_manager import RowManager
+lazy from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
 
 TICK_SECS = 2.0
 """How often every row is checked (WAK-01)."""

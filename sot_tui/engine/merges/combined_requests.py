@@ -3,9 +3,7 @@
 The merge worker fetches and cleans up (`git/pulls/combined/following.py`), so stopping the engine interrupts neither.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Callable
 
 from sot_tui.base.errors import SotError
 from sot_tui.engine.client import EventTopic
@@ -17,13 +15,8 @@ from sot_tui.engine.service_supervisor import wait_for_next_poll
 from sot_tui.engine.sessions.session_watch import create_session_watcher
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.git.pulls.tracking import POLL_INTERVAL_S
-from sot_tui.git.pulls.values import OPEN, RequestEnd
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.git.pulls.values import CombinedRequest
+from sot_tui.git.pulls.values import OPEN, CombinedRequest, RequestEnd
+lazy from sot_tui.engine.core import EngineCore
 
 
 class CombinedRequestFollower:

@@ -1,10 +1,8 @@
 """Handlers of the commands that plan, queue, cancel and undo merges, or discard work instead."""
 
-from __future__ import annotations
-
+from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
-from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.engine import event_log
@@ -28,7 +26,9 @@ from sot_tui.engine.client import (
     QueueMerges,
     ReadMergeOutput,
     RememberLeftOutFiles,
+    UncommittedFile,
     UndoMerge,
+    UserConfirmedMergePlan,
 )
 from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.git.status import GitStatusService
@@ -51,13 +51,7 @@ from sot_tui.git.pulls.cache import PullRequestCache
 from sot_tui.git.pulls.values import RequestEnd
 from sot_tui.git.working_copy import approval
 from sot_tui.history.work_in_log import find_editors, read_reported_result
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.engine.client import UncommittedFile, UserConfirmedMergePlan
-    from sot_tui.fleet.values.fleet import Fleet
-
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 _FAILED_COMMAND = frozenset({MergeFailureReason.SETUP, MergeFailureReason.CHECK, MergeFailureReason.PROJECT})
 

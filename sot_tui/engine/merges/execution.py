@@ -5,11 +5,9 @@ is safe to retry, and is never made twice. If the first attempt already committe
 leftovers in the code), the retry continues from that commit.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.git import git
@@ -21,12 +19,8 @@ from sot_tui.git.pulls.cache import PullRequestCache
 from sot_tui.git.pulls.combined import sending
 from sot_tui.git.remove_worktree import RemovalConsent
 from sot_tui.servers.undoing import undo_landing
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping, Sequence
-
-    from sot_tui.engine.command_types.merges import UndoMerge
-    from sot_tui.engine.merges.store import MergeJob
+lazy from sot_tui.engine.command_types.merges import UndoMerge
+lazy from sot_tui.engine.merges.store import MergeJob
 
 MAX_ATTEMPTS = 3
 """How often a merge is built and checked if its target keeps moving during the check."""

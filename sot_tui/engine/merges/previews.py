@@ -1,13 +1,12 @@
 """Plans merges and undos in the worker process, and turns the plans into values that a dashboard can show."""
 
-from __future__ import annotations
-
 import os
+from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from itertools import product
 from types import MappingProxyType
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from sot_tui.base.errors import SotError
 from sot_tui.base.task_text import make_commit_subject
@@ -28,19 +27,15 @@ from sot_tui.git.checks.inputs import find_unapproved_command
 from sot_tui.git.left_out_files import has_files_to_commit
 from sot_tui.git.merges import cleanup, messages, order, passed_trees, plan as plans, planning, undo, wording
 from sot_tui.git.merges.pending import offering
+from sot_tui.git.merges.plan import MergePlan
 from sot_tui.git.merges.upstream import UpstreamFetcher
 from sot_tui.git.pulls.cache import PullRequestCache
 from sot_tui.git.pulls.combined import following
 from sot_tui.git.pulls.combined.plan import explain_unseen_work, group_by_target, plan_combined_request, uses_gh
 from sot_tui.git.remove_worktree import RemovalConsent
 from sot_tui.git.reviews.store import ReviewStore
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
-
-    from sot_tui.agents.occupant import AgentOrShellInFolder
-    from sot_tui.comm.home import CommHome
-    from sot_tui.git.merges.plan import MergePlan
+lazy from sot_tui.agents.occupant import AgentOrShellInFolder
+lazy from sot_tui.comm.home import CommHome
 
 
 class AgentToMerge(NamedTuple):

@@ -8,12 +8,11 @@ A *job* is one branch's merge, and a *batch* is the jobs that were confirmed tog
 of its batch's landing, for example because it conflicts.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from sot_tui.agents.channels.commit_note import send_commit_notes
 from sot_tui.base.errors import RefusedError, SotError
@@ -36,13 +35,9 @@ from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.turns.last_turn import mark_present
 from sot_tui.git.merges.context import MergeResult, MergeStage
 from sot_tui.git.merges.pending.offers import read_offers
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.git.pulls.values import RequestEnd
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.git.pulls.values import RequestEnd
 
 MAX_FINISHED_MERGES = 50
 """How many finished merges stay listed. Failures that the user has not dealt with are kept in addition."""

@@ -1,9 +1,5 @@
 """Sends the tasks that did not land back to their agents, as prompts that wait for one another."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.engine.checks.store import CheckStore
 from sot_tui.engine.client import CommandOutcome, EventTopic, MarkTurnSeen, SendBackTasks, SendPrompt
@@ -16,9 +12,7 @@ from sot_tui.fleet.planned.conditions import NEXT_TURN, NOW, StartCondition
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.turns.last_turn import get_turn
 from sot_tui.git.conflicts.send_back import ReturningTask, prepare_round
-
-if TYPE_CHECKING:
-    from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.agent_view import AgentView
 
 
 def _wait_for_next_turn(predecessor: AgentView, now: float) -> StartCondition:

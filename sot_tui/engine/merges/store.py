@@ -1,22 +1,17 @@
 """The merge queue's entries, and the file that keeps them across restarts (`tui/merges.json`)."""
 
-from __future__ import annotations
-
 import json
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from sot_tui.base import json_values
 from sot_tui.base.errors import RefusedError, UnreadableError
-from sot_tui.engine.command_types.merges import ConfirmedMergeRequest  # noqa: TC001  (decoding uses the annotations)
+from sot_tui.engine.command_types.merges import ConfirmedMergeRequest
 from sot_tui.fleet.lifecycle.merge_file import open_merge_file
-from sot_tui.fleet.merges import MergeQueueEntry  # noqa: TC001  (as above)
-from sot_tui.git.merges.context import MergeFailureReason  # noqa: TC001  (as above)
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Mapping
-
-    from sot_tui.base.disk import Disk
+from sot_tui.fleet.merges import MergeQueueEntry
+from sot_tui.git.merges.context import MergeFailureReason
+lazy from sot_tui.base.disk import Disk
 
 
 class MergeJob(NamedTuple):

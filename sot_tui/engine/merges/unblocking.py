@@ -1,9 +1,7 @@
 """Handles the keys that lead on from a task that cannot land, or needs another's work. The merge worker runs git."""
 
-from __future__ import annotations
-
 import os
-from typing import TYPE_CHECKING
+from collections.abc import Sequence
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine.checks.service import CheckService
@@ -27,12 +25,8 @@ from sot_tui.fleet.roster import get_roster
 from sot_tui.git.decisions.obstacles import Remedy
 from sot_tui.git.merges import prompts
 from sot_tui.git.project_environment import find_checkout_above
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 _IN_MOTION = frozenset({Cause.MERGE, Cause.MERGED, Cause.RETRY, Cause.PROMPT})
 """A task with one of these causes is not chained: its files are about to change, or its work has gone."""

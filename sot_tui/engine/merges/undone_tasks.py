@@ -1,9 +1,6 @@
 """Lists the tasks of an undone landing again, from what `checks/merged_tasks.py` has kept of them."""
 
-from __future__ import annotations
-
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog
 from sot_tui.agents.conversations import PastConversation
@@ -11,12 +8,10 @@ from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.engine.checks.store import CheckStore
 from sot_tui.engine.client import CreateRow
 from sot_tui.engine.planned.store import TaskStore
-
-if TYPE_CHECKING:
-    from sot_tui.engine.commands import CommandContext
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.fleet.merges import MergedTask
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.engine.commands import CommandContext
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.fleet.merges import MergedTask
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 
 def list_resumable_tasks(fleet: Fleet, commit: str) -> dict[str, MergedTask]:

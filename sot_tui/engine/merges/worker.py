@@ -5,11 +5,10 @@ updating its target branch is completed. At any earlier stage the merge stops, a
 Either way, the next engine runs the merge again.
 """
 
-from __future__ import annotations
-
+from collections.abc import Mapping
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.json_values import decode_stored, decode_value
@@ -27,9 +26,6 @@ from sot_tui.git.outcomes import lost_folders
 from sot_tui.git.pulls.combined import following
 from sot_tui.git.pulls.values import CombinedRequest
 from sot_tui.git.remove_worktree import RemovalConsent
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
 
 
 def _run_merge_task(engine: WorkerConnection, task: dict[str, Any]) -> object:

@@ -5,13 +5,11 @@ Pushing and answering run concurrently, so a slow push server does not delay a t
 again before any key is typed.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
+from collections.abc import Callable, Coroutine
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING
 
 from sot_tui.base import config, paths
 from sot_tui.base.json_file import DamagedFileError, JsonFile, stored_as
@@ -19,7 +17,7 @@ from sot_tui.base.json_values import encode_value
 from sot_tui.base.text import sanitize_line
 from sot_tui.engine.answers.open_requests import EngineCommandRunner, OpenRequests, PendingRequestWithAgent
 from sot_tui.engine.client import EventTopic
-from sot_tui.engine.core import SHUTDOWN_SECS
+from sot_tui.engine.core import SHUTDOWN_SECS, EngineCore
 from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
 from sot_tui.fleet.labels import build_agent_label
@@ -34,13 +32,7 @@ from sot_tui.notify.phone.buttons import PushTitleAndReplyTopic
 from sot_tui.notify.phone.listener import PhoneTapListener
 from sot_tui.notify.phone.offers import CHANGED, PushedButtonRegistry, PushWithButtonsRecord, StoredButtons
 from sot_tui.notify.phone.project_paths import ProjectPathChecker
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine
-
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.engine.notify.pushing import PushService
-
+lazy from sot_tui.engine.notify.pushing import PushService
 
 REAPPEAR_SECS = 20.0
 """How long after startup a request pushed by the previous engine may still reappear."""

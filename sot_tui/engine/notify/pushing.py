@@ -8,12 +8,11 @@ finished notification. All pushes share one sender, and so one rate limit per no
 threads.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from functools import cache, partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from sot_tui.agents import catalog
 from sot_tui.base import paths
@@ -26,7 +25,7 @@ from sot_tui.engine.service_supervisor import wait_for_event
 from sot_tui.engine.terminals.environment import agent_accounts
 from sot_tui.fleet import labels, opened_mail
 from sot_tui.fleet.status import limit_notices
-from sot_tui.fleet.user_marks import UserPreferencesFile
+from sot_tui.fleet.user_marks import UserMarks, UserPreferencesFile
 from sot_tui.fleet.values.mail import MailCountStatus
 from sot_tui.hooks import hook_entries, settings as hook_settings
 from sot_tui.notify import (
@@ -45,13 +44,8 @@ from sot_tui.notify import (
 from sot_tui.notify.decide import BLOCKED, PushNotification
 from sot_tui.notify.phone import switch
 from sot_tui.notify.phone.budget import PushRateLimiter
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.fleet.user_marks import UserMarks
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 DRAIN_SECS = 6.0
 """How long shutdown waits for accepted pushes.

@@ -1,10 +1,8 @@
 """The engine's services that send push notifications, receive answers from the phone and log what was pushed."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING
 
 from sot_tui.engine.client import CommandOrigin, CommandOriginChannel, EventTopic
 from sot_tui.engine.comm.heartbeats import RegistryHeartbeatSender
@@ -13,11 +11,9 @@ from sot_tui.engine.commands import CommandContext
 from sot_tui.engine.core import SHUTDOWN_SECS, EngineCore
 from sot_tui.engine.features import add_service
 from sot_tui.engine.service_supervisor import wait_for_next_poll
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.engine.notify.pushing import PushService
+lazy from sot_tui.engine.notify import phone
+lazy from sot_tui.engine.notify.pushing import PushService
+lazy from sot_tui.notify import decision_feed, running_senders, settings
 
 SENDER_SECS = 30.0
 """Interval between checks for a usable push sender while there is none. Its secret file may appear later."""
@@ -55,15 +51,11 @@ class NotificationServices:
     async def _wait_for_push_service(self) -> PushService:
         """Return the push service, once agents have been scanned and a destination for notifications is configured."""
         await self._first_scan_done.wait()
-        from sot_tui.notify import running_senders  # noqa: PLC0415  (keeps it out of startup time)
-
         engine_kind = "dashboard" if self._window else "daemon"
         target = partial(running_senders.resolve_engine_push_topic, self._home, self._environ, engine_kind)
         while (push_target := await self._core.run_in_thread("storage", target)) is None:
             await wait_for_next_poll(SENDER_SECS, self._decided)
             self._decided.clear()
-        from sot_tui.engine.notify.pushing import PushService  # noqa: PLC0415  (most users have no push notifications)
-
         if self._pusher is None:
             self._pusher = PushService(
                 self._home,
@@ -84,8 +76,6 @@ class NotificationServices:
         Read-only engines copy them too, so that they appear in whichever dashboard the user has open.
         """
         await self._first_scan_done.wait()
-        from sot_tui.notify import decision_feed, settings  # noqa: PLC0415  (keeps it out of startup time)
-
         feed = decision_feed.DecisionLogFollower(self._home, settings.notify_state_dir(self._environ))
         try:
             while True:
@@ -118,8 +108,6 @@ class NotificationServices:
             pusher.switched.clear()
             if pusher.switch:
                 self._keep_user_reachable()
-                from sot_tui.engine.notify import phone  # noqa: PLC0415  (off for most users)
-
                 await phone.run_phone_button_service(self._core, self._run_command, pusher, mark_healthy)
             mark_healthy()
             await pusher.switched.wait()

@@ -1,10 +1,9 @@
 """Decides which worktrees must be recorded again, and records them. It runs git, so use it in a thread."""
 
-from __future__ import annotations
-
 import os
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from sot_tui.base.errors import SotError, describe_error
 from sot_tui.base.program import shell_quote
@@ -21,17 +20,12 @@ from sot_tui.git.checks.inputs import find_repository_without_git
 from sot_tui.git.outcomes import judging, known_repositories, lost_folders, recording
 from sot_tui.git.outcomes.folder_ids import read_folder_id
 from sot_tui.git.outcomes.recording import TaskLabel
-from sot_tui.git.outcomes.task_records import Outcome, read_task_records
+from sot_tui.git.outcomes.task_records import Outcome, TaskRecord, read_task_records
 from sot_tui.git.project_environment import find_checkout_above
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
-
-    from sot_tui.base.clock import Clock
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.planned.task_file import StoredTask, TaskFileContents
-    from sot_tui.fleet.values.fleet import Fleet
-    from sot_tui.git.outcomes.task_records import TaskRecord
+lazy from sot_tui.base.clock import Clock
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.planned.task_file import StoredTask, TaskFileContents
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 RETRY_SECS = 60.0
 """How long it takes until a worktree that could not be recorded is tried again."""

@@ -1,26 +1,20 @@
 """What the engine does about an agent's deleted worktree: it gives that a record, and tells commands the way back."""
 
-from __future__ import annotations
-
 import os
+from collections.abc import Sequence
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import RefusedError, SotError
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.git.outcomes import lost_folders, unrecorded, way_back
+lazy from sot_tui.git.outcomes.arrival import WorkArrival
 
 
 def explain_missing_folder(folder: str) -> str | None:
     """Return a sentence that says how to get a deleted worktree back, if that is possible. It may run git."""
     if os.path.isdir(folder):
         return None
-    from sot_tui.git.outcomes import way_back  # noqa: PLC0415  (not needed to draw the first list)
-
     way = way_back.find_way_back(folder)
     if way is None:
         return None
@@ -51,9 +45,6 @@ class UnrecordedLosses:
 
 
 def _adopt(folder: str, *, has_terminal: bool) -> None:
-    from sot_tui.git.outcomes import lost_folders, unrecorded, way_back  # noqa: PLC0415  (as above)
-    from sot_tui.git.outcomes.arrival import WorkArrival  # noqa: PLC0415  (as above)
-
     way = None if lost_folders.find_lost_task_in(folder) else way_back.find_way_back(folder)
     if way is None or not way.record.origin:
         return

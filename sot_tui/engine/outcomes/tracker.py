@@ -3,11 +3,9 @@
 Each round compares the agents with what was last recorded, so a turn that ended while no engine ran is kept too.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import SotError
 from sot_tui.engine.checks.service import CheckService
@@ -26,14 +24,11 @@ from sot_tui.engine.turns.turn_numbers import TurnCounter
 from sot_tui.fleet.checks.current import has_local_work
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.turns.events import Turn
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.engine.outcomes.keeper import WorkKeeper
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.lifecycle.records import MissingFolder
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.engine.outcomes.keeper import WorkKeeper
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.lifecycle.records import MissingFolder
+lazy from sot_tui.migrations.repository import start
 
 _SERVICE = "task records"
 
@@ -122,8 +117,6 @@ class OutcomeTracker:
             core.get(CheckService).retry_unread(agent.work_folder)
 
     def _update(self, agents: list[AgentView]) -> dict[str, MissingFolder]:
-        from sot_tui.engine.outcomes.keeper import WorkKeeper  # noqa: PLC0415  (not needed to draw the first list)
-
         core = self._core
         self._keeper = self._keeper or WorkKeeper(core.home.clock, core.environ)
         self._losses.adopt(agents)
@@ -139,8 +132,6 @@ class OutcomeTracker:
             self._has_loaded_stores = True
 
     def _migrate_repositories(self) -> None:
-        from sot_tui.migrations.repository import start  # noqa: PLC0415  (not needed to draw the first list)
-
         start.migrate_repositories(self._core.home, self._core.environ, self._started_at)
 
 

@@ -1,10 +1,8 @@
 """Gives each task of a plan its agent and permission mode. It may try a sandbox out, so call it in a thread."""
 
-from __future__ import annotations
-
 import os
+from collections.abc import Mapping, Sequence
 from functools import cached_property, lru_cache
-from typing import TYPE_CHECKING
 
 from sot_tui.agents import abilities, arguments, catalog, custom_agents, permission_modes
 from sot_tui.agents.adapters.lookup import get_adapter
@@ -16,23 +14,19 @@ from sot_tui.engine.terminals import launch, sandboxing
 from sot_tui.engine.terminals.environment import agent_accounts
 from sot_tui.fleet.planned import guards
 from sot_tui.fleet.planned.agents import TaskAgent, name_agent
+from sot_tui.fleet.planned.guards import UsualWay
 from sot_tui.fleet.planned.task_file import StoredTask
 from sot_tui.fleet.planned.warnings import agents as warnings
 from sot_tui.git.checks.inputs import read_approved_check
 from sot_tui.git.confinement.system import SystemConfinement
 from sot_tui.spawn import start_defaults
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
-
-    from sot_tui.agents.definition import AgentDefinition, Argv
-    from sot_tui.agents.sandboxes.interface import AgentSandbox
-    from sot_tui.comm.home import CommHome
-    from sot_tui.engine.client import PlanTasks
-    from sot_tui.fleet.planned.guards import UsualWay
-    from sot_tui.fleet.planned.values import PlannedTask
-    from sot_tui.fleet.planned.warnings.values import PlanWarning
-    from sot_tui.git.shell.agent_call import AgentCall
+lazy from sot_tui.agents.definition import AgentDefinition, Argv
+lazy from sot_tui.agents.sandboxes.interface import AgentSandbox
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.engine.client import PlanTasks
+lazy from sot_tui.fleet.planned.values import PlannedTask
+lazy from sot_tui.fleet.planned.warnings.values import PlanWarning
+lazy from sot_tui.git.shell.agent_call import AgentCall
 
 _TRIAL_KEPT_SECS = 60
 

@@ -1,11 +1,9 @@
 """Handlers for the commands that plan, change and cancel tasks, and the service that starts them."""
 
-from __future__ import annotations
-
+from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
 from dataclasses import replace
 from functools import partial
-from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog, permission_modes
 from sot_tui.agents.prompts.syntax import list_attachments
@@ -45,15 +43,19 @@ from sot_tui.fleet.planned.warnings.agents import BROKEN_SANDBOX
 from sot_tui.fleet.planned.warnings.lists import is_doubt
 from sot_tui.fleet.usage import UsagePlan
 from sot_tui.spawn import start_defaults
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable, Mapping, Sequence
-
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.engine.planned.agent_choice import AgentChoice
-    from sot_tui.engine.planned.planning import DraftPlan
-    from sot_tui.fleet.planned.proposals import Proposal
-    from sot_tui.fleet.planned.warnings.values import PlanWarning
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.engine.planned import agent_choice, obstacles, offline, planning, usual_way
+lazy from sot_tui.engine.planned.agent_choice import AgentChoice
+lazy from sot_tui.engine.planned.planning import DraftPlan
+lazy from sot_tui.engine.planned.resting import FinishedAgentStopper
+lazy from sot_tui.engine.planned.scheduler import TaskScheduler
+lazy from sot_tui.engine.planned.time_limits import TimeLimits
+lazy from sot_tui.engine.planned.trials import agents, base
+lazy from sot_tui.engine.planned.trials.agents import AgentTrials
+lazy from sot_tui.fleet.planned.proposals import Proposal
+lazy from sot_tui.fleet.planned.warnings.values import PlanWarning
+lazy from sot_tui.hooks.task_briefing import build_briefing
+lazy from sot_tui.servers import links
 
 
 @asynccontextmanager
@@ -72,9 +74,6 @@ async def _plan_tasks(context: CommandContext, command: PlanTasks) -> TaskPlan:
 
     A warning that needs the user's decision refuses a real plan, and is only shown in a preview.
     """
-    from sot_tui.engine.planned import agent_choice, planning, usual_way  # noqa: PLC0415  (not needed to draw the first list)
-    from sot_tui.engine.planned.trials import agents, base  # noqa: PLC0415  (as above)
-
     if command.machine and not command.proposal:
         return await _plan_on_server(context, command)
     core = context.core
@@ -182,8 +181,6 @@ def _complete_tasks(
 
 async def _plan_on_server(context: CommandContext, command: PlanTasks) -> TaskPlan:
     """Read the list here, and have the machine that the command names make the plan."""
-    from sot_tui.engine.planned import agent_choice, planning, usual_way  # noqa: PLC0415  (as above)
-
     if command.in_place and command.source is None:
         raise RefusedError("a task for another machine needs a new worktree")
     core = context.core
@@ -217,8 +214,6 @@ def _remember_machine(core: EngineCore, command: PlanTasks, project: str) -> Non
 
 
 def _read_last_machine(core: EngineCore, command: PlanTasks, project: str) -> str:
-    from sot_tui.servers import links  # noqa: PLC0415  (not needed to draw the first list)
-
     if command.source is not None:
         with suppress(SotError):  # it is only a default, and the plan shows its machine
             name = start_defaults.read_start_defaults(core.home, core.environ, project).machine
@@ -235,24 +230,18 @@ def _refuse_for(warnings: Sequence[PlanWarning], *refusals: Callable[[PlanWarnin
 
 @command_handler(CountTrials, rescan=False)
 async def _count_trials(context: CommandContext, command: CountTrials) -> TrialCount:
-    from sot_tui.engine.planned.trials.agents import AgentTrials  # noqa: PLC0415  (as above)
-
     base = context.get(BaseTrials).latest.get(command.project)
     is_base_on_trial = base is not None and base.result is None
     return TrialCount(len(context.get(AgentTrials).list_running(command.project)) + is_base_on_trial)
 
 
 def _build_briefing(task: PlannedTask, tasks: Sequence[PlannedTask]) -> str:
-    from sot_tui.hooks.task_briefing import build_briefing  # noqa: PLC0415  (as above)
-
     return build_briefing(task, has_siblings=len(tasks) > 1)
 
 
 def _list_warnings(
     core: EngineCore, draft: DraftPlan, choice: AgentChoice, stored: Sequence[StoredTask]
 ) -> tuple[PlanWarning, ...]:
-    from sot_tui.engine.planned import obstacles, offline  # noqa: PLC0415  (as above)
-
     task = draft.tasks[0]
     sandboxed = [one.task for one in stored if choice.agents[one.task.agent].mode == permission_modes.SANDBOX]
     warnings = [*draft.warnings, *choice.warnings, *offline.list_warnings(sandboxed)]
@@ -356,24 +345,18 @@ async def _run_planned_tasks(core: EngineCore, mark_healthy: Callable[[], None])
     async with store:
         mark_healthy()
     await store.has_had_tasks.wait()
-    from sot_tui.engine.planned.scheduler import TaskScheduler  # noqa: PLC0415  (as above)
-
     await TaskScheduler(core).run(mark_healthy)
 
 
 async def _enforce_time_limits(core: EngineCore, mark_healthy: Callable[[], None]) -> None:
     mark_healthy()
     await core.get(TaskStore).has_had_tasks.wait()
-    from sot_tui.engine.planned.time_limits import TimeLimits  # noqa: PLC0415  (as above)
-
     await TimeLimits(core).run(mark_healthy)
 
 
 async def _stop_finished_agents(core: EngineCore, mark_healthy: Callable[[], None]) -> None:
     mark_healthy()
     await core.get(TaskStore).has_had_tasks.wait()
-    from sot_tui.engine.planned.resting import FinishedAgentStopper  # noqa: PLC0415  (as above)
-
     await FinishedAgentStopper(core).run(mark_healthy)
 
 

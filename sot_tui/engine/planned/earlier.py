@@ -1,31 +1,23 @@
 """Finds out whether a list's line is planned, running, merged or rejected. It may run git, so call it in a thread."""
 
-from __future__ import annotations
-
 import difflib
 import os
 import re
+from collections.abc import Container, Iterable, Iterator, Sequence
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import SotError
 from sot_tui.base.text import sanitize_line
 from sot_tui.engine.planned.lists.reading import EarlierTask, ReadTask
 from sot_tui.fleet.overview import quote_title
-from sot_tui.fleet.planned.task_file import RUNNING
+from sot_tui.fleet.planned.task_file import RUNNING, StoredTask
 from sot_tui.fleet.planned.task_list import fingerprint
 from sot_tui.fleet.planned.warnings import lists as warnings
 from sot_tui.git.outcomes import judging, lost_folders
 from sot_tui.git.outcomes.judging import Whereabouts
-from sot_tui.git.outcomes.task_records import Outcome
+from sot_tui.git.outcomes.task_records import Outcome, TaskRecord, TaskRecords
 from sot_tui.servers.outcomes import find_server_of_task
-
-if TYPE_CHECKING:
-    from collections.abc import Container, Iterable, Iterator, Sequence
-
-    from sot_tui.fleet.planned.task_file import StoredTask
-    from sot_tui.fleet.planned.warnings.values import PlanWarning
-    from sot_tui.git.outcomes.task_records import TaskRecord, TaskRecords
+lazy from sot_tui.fleet.planned.warnings.values import PlanWarning
 
 _MIN_LIKENESS = 0.85
 """How much of two titles must be the same for one to pass for an edit of the other."""

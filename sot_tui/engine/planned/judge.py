@@ -3,12 +3,9 @@
 A *predecessor* is the agent or planned task that a condition waits for.
 """
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.engine.checks.store import CheckStore
@@ -18,20 +15,26 @@ from sot_tui.fleet.checks.current import get_current_check, has_local_work
 from sot_tui.fleet.lifecycle.phases import Cause, Phase
 from sot_tui.fleet.lifecycle.status import decide_agent_phase
 from sot_tui.fleet.planned import readiness
-from sot_tui.fleet.planned.conditions import AFTER, AT, IN_TURN, KINDS, MERGED, NEXT_TURN, RESET, ConditionVerdict
+from sot_tui.fleet.planned.conditions import (
+    AFTER,
+    AT,
+    IN_TURN,
+    KINDS,
+    MERGED,
+    NEXT_TURN,
+    RESET,
+    ConditionVerdict,
+    StartCondition,
+)
 from sot_tui.fleet.planned.followers import judge_follower
 from sot_tui.fleet.queries.agent_names import resolve_agent_or_task
 from sot_tui.fleet.status.stopped_agents import find_usage_plan
-from sot_tui.fleet.usage import find_highest_usage_window_per_plan
+from sot_tui.fleet.usage import UsagePlan, find_highest_usage_window_per_plan
 from sot_tui.fleet.user_marks import UserPreferencesFile
-
-if TYPE_CHECKING:
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.planned.conditions import StartCondition
-    from sot_tui.fleet.usage import UsagePlan
-    from sot_tui.fleet.values.fleet import Fleet
-    from sot_tui.git.awaited import AwaitedWork, AwaitedWorkReader
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.git.awaited import AwaitedWork, AwaitedWorkReader
 
 POLL_SECS = 2.0
 SETTLE_SECS = 10.0
@@ -204,8 +207,6 @@ class ConditionJudge:
 
     def _follow(self, condition: StartCondition, agent: AgentView | None) -> _Predecessor:
         """Return what git last said about a predecessor, and ask again in the background when that is due."""
-        from sot_tui.git.awaited import AwaitedWorkReader  # noqa: PLC0415  (not needed to draw the first list)
-
         core = self._core
         now = self._clock.now()
         mono = self._clock.monotonic()

@@ -1,23 +1,17 @@
 """Finds the files that tasks refer to but their worktrees would lack. It runs git, so call it in a thread."""
 
-from __future__ import annotations
-
 import os
 import re
-from typing import TYPE_CHECKING
+from collections.abc import Iterator, Mapping, Sequence
 
 from sot_tui.agents.project_rules import AgentInProject, DeniedFiles
 from sot_tui.fleet.planned.warnings import project as warnings
 from sot_tui.git import git, ignored_files
 from sot_tui.git.working_copy import disposable
 from sot_tui.git.working_copy.instruction_files import list_untracked_instructions
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping, Sequence
-
-    from sot_tui.agents.prompts.attachments import AttachmentStore
-    from sot_tui.fleet.planned.values import PlannedTask
-    from sot_tui.fleet.planned.warnings.values import PlanWarning
+lazy from sot_tui.agents.prompts.attachments import AttachmentStore
+lazy from sot_tui.fleet.planned.values import PlannedTask
+lazy from sot_tui.fleet.planned.warnings.values import PlanWarning
 
 _PATH = re.compile(r"[\w./~-]+")
 _REQUIREMENT = re.compile(r"Requirements:? \d")

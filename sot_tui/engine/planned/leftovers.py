@@ -4,24 +4,19 @@ A process is the task's if it started in the task's terminal and still works in 
 spared: a server that agents share, an ssh connection, a terminal multiplexer, and what the worktree's set-up started.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 from collections import Counter
+from collections.abc import Iterable
 from contextlib import suppress
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from sot_tui.agents import catalog
 from sot_tui.base import processes
 from sot_tui.base.process_proof import UNREADABLE_FIELD
 from sot_tui.base.text import sanitize_line
 from sot_tui.git.git import SETUP_VARIABLE
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 SIGNAL_WAIT_SECS = 2.0
 """How long a command gets to exit after SIGTERM."""

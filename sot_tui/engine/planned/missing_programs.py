@@ -1,18 +1,13 @@
 """Holds an agent's tasks while its program is missing, as for a moment during an upgrade, and notices its return."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, NamedTuple
+from collections.abc import Mapping
+from typing import NamedTuple
 
 from sot_tui.agents import catalog
 from sot_tui.agents.installed import find_installed_program
 from sot_tui.fleet.planned.conditions import ConditionVerdict
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.fleet.planned.values import PlannedTask
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.fleet.planned.values import PlannedTask
 
 RETRY_SECS = 5.0
 """The least time between two starts, in case the program is found here but not by the task's shell."""

@@ -1,10 +1,8 @@
 """Finds what would stop planned tasks while nobody watches. It reads the disk and runs git, so call it in a thread."""
 
-from __future__ import annotations
-
 import os
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.permission_modes import SANDBOX
@@ -21,14 +19,10 @@ from sot_tui.fleet.values.registry import RegistryReadStatus
 from sot_tui.git import copies
 from sot_tui.git.working_copy import question
 from sot_tui.setup import services
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
-
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.fleet.planned.agents import TaskAgent
-    from sot_tui.fleet.planned.values import PlannedTask
-    from sot_tui.fleet.planned.warnings.values import PlanWarning
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.fleet.planned.agents import TaskAgent
+lazy from sot_tui.fleet.planned.values import PlannedTask
+lazy from sot_tui.fleet.planned.warnings.values import PlanWarning
 
 
 def list_obstacles(core: EngineCore, task: PlannedTask) -> tuple[PlanWarning, ...]:

@@ -1,20 +1,14 @@
 """Finds what a task would need the network for, which its sandbox does not have. No I/O."""
 
-from __future__ import annotations
-
 import re
-from typing import TYPE_CHECKING
+from collections.abc import Iterator, Mapping, Sequence
 
 from sot_tui.base.task_text import CONTEXT_START
 from sot_tui.base.text import sanitize_line
 from sot_tui.fleet.overview import quote_title
 from sot_tui.fleet.planned.warnings import agents as warnings
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping, Sequence
-
-    from sot_tui.fleet.planned.values import PlannedTask
-    from sot_tui.fleet.planned.warnings.values import PlanWarning
+lazy from sot_tui.fleet.planned.values import PlannedTask
+lazy from sot_tui.fleet.planned.warnings.values import PlanWarning
 
 _NOT_PROSE = re.compile(r"(?ms)```.*?```|`[^`\n]*`|^> [^\n]*")
 """Code and quotations. A number there is a colour, or belongs to somebody else's text."""

@@ -1,21 +1,16 @@
 """Counts the free *places*: the `max_working` slots for agents that work at the same time."""
 
-from __future__ import annotations
-
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from sot_tui.agents.sessions.turn_mark import TurnMark
 from sot_tui.fleet.planned import readiness
 from sot_tui.fleet.planned.values import STARTING_NOTE
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.turns.last_turn import get_turn, mark_present
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
-
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.fleet.agent_view import AgentView
 
 RESERVATION_SECS = 10.0
 """How long an agent may look idle between a delivered prompt and its turn."""

@@ -1,10 +1,9 @@
 """Turns a request into planned tasks, or refuses it whole. It runs git, so call it in a thread."""
 
-from __future__ import annotations
-
 import os
+from collections.abc import Container, Mapping, Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from sot_tui.agents.definition import expand_home
 from sot_tui.agents.prompts.prompt_file import read_prompt_file
@@ -27,15 +26,11 @@ from sot_tui.git import git, worktrees
 from sot_tui.git.branches import start_point
 from sot_tui.git.outcomes import judging
 from sot_tui.identity import session_identity
-
-if TYPE_CHECKING:
-    from collections.abc import Container, Mapping, Sequence
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.engine.client import PlanTasks
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.fleet.planned.task_file import TaskFileContents
-    from sot_tui.fleet.planned.warnings.values import PlanWarning
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.engine.client import PlanTasks
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.fleet.planned.task_file import TaskFileContents
+lazy from sot_tui.fleet.planned.warnings.values import PlanWarning
 
 
 class DraftPlan(NamedTuple):

@@ -1,14 +1,12 @@
 """Shows the agents' open proposals, records what the user decides, and tells each proposer the outcome once."""
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Sequence
 
 from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.client import routes
 from sot_tui.engine.checks.service import CheckService
-from sot_tui.engine.client import CommandOutcome, DeclineProposal, EventTopic
+from sot_tui.engine.client import CommandOutcome, DeclineProposal, EventTopic, PlanTasks
 from sot_tui.engine.comm.home_scan import MessageFolderScanner
 from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.features import add_service
@@ -20,14 +18,10 @@ from sot_tui.fleet.planned import proposal_file
 from sot_tui.fleet.planned.proposals import Proposal, ProposedTask
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values.registry import RegistryReadStatus
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from sot_tui.engine.client import PlanTasks
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.fleet.planned.values import PlannedTask
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.fleet.planned.proposal_outcomes import describe_outcome
+lazy from sot_tui.fleet.planned.values import PlannedTask
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 POLL_SECS = 2.0
 _NO_LONGER_OPEN = "this proposal is no longer open, since it has been replaced or decided"
@@ -141,8 +135,6 @@ class ProposerMessenger:
                 await self._tell_if_due(proposal)
 
     async def _tell_if_due(self, proposal: Proposal) -> None:
-        from sot_tui.fleet.planned.proposal_outcomes import describe_outcome  # noqa: PLC0415  (not needed to draw the first list)
-
         core = self._core
         now = core.home.clock.now()
         reviews = core.get(ReviewerService)

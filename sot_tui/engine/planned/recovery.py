@@ -4,10 +4,8 @@ The power can fail before a prompt or its turn is recorded. The resumed conversa
 the task, and any other gets "continue". A task that the user has stopped or ended is theirs, and is forgotten here.
 """
 
-from __future__ import annotations
-
+from collections.abc import Mapping
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine.client import ResumeRow, SetPromptQueuePaused
@@ -26,14 +24,10 @@ from sot_tui.fleet.lifecycle.status import decide_agent_phase
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.terminals import ENDED_BY_USER
 from sot_tui.fleet.values.prompts import CONTINUE_PROMPT
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.planned.task_file import StoredTask
-    from sot_tui.fleet.values.terminals import RowSnapshot
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.planned.task_file import StoredTask
+lazy from sot_tui.fleet.values.terminals import RowSnapshot
 
 MAX_RESTARTS = 5
 SETTLE_SECS = 10.0

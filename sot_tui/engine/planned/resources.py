@@ -1,18 +1,13 @@
 """Finds out whether disk or memory is too nearly used up to start a task. It blocks. What is unknown holds nothing."""
 
-from __future__ import annotations
-
 import os
 import re
 import sys
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from sot_tui.base import runner
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
 
 MIN_DISK_BYTES = 2 << 30
 MIN_FILES = 20_000

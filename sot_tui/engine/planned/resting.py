@@ -4,11 +4,9 @@ The task stays listed, and a prompt or Enter resumes its conversation. An agent 
 or entered its terminal, or if its conversation could not be resumed.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from sot_tui.agents import custom_agents
 from sot_tui.agents.sessions.session import BY_SERVER, Session
@@ -31,12 +29,8 @@ from sot_tui.fleet.lifecycle.status import decide_agent_phase
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.turns.last_turn import get_turn
 from sot_tui.git.checks.check import TurnEnd
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.fleet.agent_view import AgentView
 
 POLL_SECS = 2.0
 GRACE_SECS = 10.0

@@ -3,11 +3,9 @@
 It compares the wall clock at each poll and sets no timer for a task, so sleep and clock changes need no handling.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable
 from functools import cache, partial
-from typing import TYPE_CHECKING
 
 from sot_tui.base import paths
 from sot_tui.engine.comm.home_scan import MessageFolderScanner
@@ -30,13 +28,8 @@ from sot_tui.fleet.lifecycle.start import Hold, StartFacts, decide_start
 from sot_tui.fleet.planned.conditions import ConditionVerdict
 from sot_tui.fleet.planned.readiness import count_prompts_awaiting_place
 from sot_tui.fleet.planned.resuming import count_tasks_awaiting_place
-from sot_tui.fleet.planned.task_file import FAILED, RUNNING, STARTING, WAITING
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.fleet.planned.task_file import StoredTask
+from sot_tui.fleet.planned.task_file import FAILED, RUNNING, STARTING, WAITING, StoredTask
+lazy from sot_tui.engine.core import EngineCore
 
 _PAUSE_SECS = 0.1
 

@@ -1,12 +1,10 @@
 """Starts one planned task. Every step can be repeated, so an engine that was killed in between just begins again."""
 
-from __future__ import annotations
-
 import os
+from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
-from typing import TYPE_CHECKING
 
 from sot_tui.agents.talk import row_briefing
 from sot_tui.base import paths
@@ -25,11 +23,11 @@ from sot_tui.engine.prompts.prompt_intake import send_first_task
 from sot_tui.engine.reviews.reviewers import ReviewerService
 from sot_tui.engine.terminals import new_row
 from sot_tui.engine.terminals.environment import planned_environment
-from sot_tui.engine.terminals.row import FINAL_PHASES, TerminalPhase, TerminalRequestRefused
+from sot_tui.engine.terminals.row import FINAL_PHASES, Row, TerminalPhase, TerminalRequestRefused
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.engine.terminals.starting import start_terminal
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
-from sot_tui.fleet.planned.task_file import FAILED, RUNNING, WAITING
+from sot_tui.fleet.planned.task_file import FAILED, RUNNING, WAITING, StoredTask
 from sot_tui.fleet.user_marks import UserPreferencesFile
 from sot_tui.git import git, worktrees
 from sot_tui.git.branches import refs
@@ -38,14 +36,8 @@ from sot_tui.git.checks.stray_files import remember_main_checkout
 from sot_tui.git.outcomes import recording
 from sot_tui.git.timed_process import GitReader
 from sot_tui.hooks import task_briefing
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.engine.terminals.row import Row
-    from sot_tui.fleet.planned.task_file import StoredTask
-    from sot_tui.fleet.planned.values import PlannedTask
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.fleet.planned.values import PlannedTask
 
 
 class _ProgramNotFound(RefusedError):

@@ -1,16 +1,14 @@
 """Prevents sleep while planned work remains, and on a Mac also in away mode. A closed lid still wins."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re
 import subprocess
 import sys
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from functools import partial
 from itertools import chain
-from typing import TYPE_CHECKING
 
 from sot_tui.base import runner
 from sot_tui.base.errors import RefusedError
@@ -18,11 +16,7 @@ from sot_tui.engine.features import add_service
 from sot_tui.engine.planned.store import TaskStore
 from sot_tui.engine.service_supervisor import wait_for_event
 from sot_tui.fleet.planned.readiness import has_unattended_work
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-
-    from sot_tui.engine.core import EngineCore
+lazy from sot_tui.engine.core import EngineCore
 
 CHECK_SECS = 5.0
 """How often to check that the program which prevents sleep is still running."""

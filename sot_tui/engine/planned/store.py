@@ -1,10 +1,8 @@
 """The engine's planned tasks. Every change is saved to disk before it is shown or acted on."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Container, Iterable, Mapping
 from functools import partial
-from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
@@ -13,12 +11,8 @@ from sot_tui.fleet.planned.siblings import list_siblings
 from sot_tui.fleet.planned.task_file import RUNNING, STARTING, KeptEnvironment, StoredTask, TaskFileContents
 from sot_tui.fleet.planned.task_list import fingerprint
 from sot_tui.git.checks.check import CheckState
-
-if TYPE_CHECKING:
-    from collections.abc import Container, Iterable, Mapping
-
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.fleet.planned.values import PlannedTask
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.fleet.planned.values import PlannedTask
 
 _REMEMBERED_PLANS = 50
 _REMEMBERED_TASKS = 500

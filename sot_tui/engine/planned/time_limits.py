@@ -4,10 +4,8 @@ Every turn counts, whoever began it, and also after the task's first result. Tim
 limit, the network or a check does not. Only the user can let a stopped task go on, and it then gets its time anew.
 """
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING
+from collections.abc import Callable
 
 from sot_tui.agents.report import WORKING, StatusReport
 from sot_tui.base.errors import RefusedError
@@ -18,16 +16,11 @@ from sot_tui.engine.service_supervisor import wait_for_next_poll
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
 from sot_tui.fleet.planned.readiness import is_at_work
-from sot_tui.fleet.planned.task_file import RUNNING
+from sot_tui.fleet.planned.task_file import RUNNING, StoredTask
 from sot_tui.fleet.planned.values import format_time_limit
 from sot_tui.fleet.roster import get_roster
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.planned.task_file import StoredTask
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.fleet.agent_view import AgentView
 
 POLL_SECS = 2.0
 SAVE_SECS = 30.0

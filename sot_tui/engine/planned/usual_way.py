@@ -1,9 +1,7 @@
 """Reads how a plan's agents would run on this machine by the user's own choices."""
 
-from __future__ import annotations
-
+from collections.abc import Mapping, Sequence
 from functools import partial
-from typing import TYPE_CHECKING
 
 from sot_tui.agents import arguments, catalog, custom_agents
 from sot_tui.agents.adapters.lookup import get_adapter
@@ -13,18 +11,14 @@ from sot_tui.engine.machines.caller_environments import CallerEnvironmentResolve
 from sot_tui.fleet.planned.agents import has_new_mode_argument
 from sot_tui.fleet.planned.guards import UsualWay
 from sot_tui.spawn import start_defaults
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
-
-    from sot_tui.agents.definition import AgentDefinition
-    from sot_tui.comm.home import CommHome
-    from sot_tui.engine.client import PlanTasks
-    from sot_tui.engine.commands import CommandContext
-    from sot_tui.engine.terminals.environment.agent_shell import AgentShell
-    from sot_tui.fleet.planned.proposals import Proposal
-    from sot_tui.git.shell.agent_call import AgentCall
-    from sot_tui.spawn.start_defaults import LastUsedAgentAndArguments
+from sot_tui.spawn.start_defaults import LastUsedAgentAndArguments
+lazy from sot_tui.agents.definition import AgentDefinition
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.engine.client import PlanTasks
+lazy from sot_tui.engine.commands import CommandContext
+lazy from sot_tui.engine.terminals.environment.agent_shell import AgentShell
+lazy from sot_tui.fleet.planned.proposals import Proposal
+lazy from sot_tui.git.shell.agent_call import AgentCall
 
 
 def is_guarded(table: AgentDefinition, call: AgentCall, argv: Sequence[str], project: str) -> bool | None:

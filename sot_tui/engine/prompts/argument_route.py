@@ -4,18 +4,13 @@ A task is queued once its terminal exists, and may wait for a set-up. So the age
 is started once more.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
 
 from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus, PromptReadiness
 from sot_tui.engine.terminals.row import TerminalPhase, TerminalRequestRefused
 from sot_tui.wake import input_box, pastes
-
-if TYPE_CHECKING:
-    from sot_tui.engine.terminals.row_manager import RowManager
-    from sot_tui.fleet.queue_file import StoredPrompt
+lazy from sot_tui.engine.terminals.row_manager import RowManager
+lazy from sot_tui.fleet.queue_file import StoredPrompt
 
 
 @dataclass(frozen=True, slots=True)

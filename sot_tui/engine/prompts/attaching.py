@@ -1,12 +1,11 @@
 """Receives attachments, and tells a sender what an agent can attach. `routes.py` then delivers accordingly."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re
+from collections.abc import Callable
 from contextlib import suppress
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from sot_tui.agents import catalog, input_boxes
 from sot_tui.agents.adapters.server import parse_slash_command
@@ -23,12 +22,8 @@ from sot_tui.fleet.agent_keys import PLUGIN
 from sot_tui.fleet.evidence import NO_SESSION
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.terminals import agent_kind_in_terminal
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.fleet.agent_view import AgentView
 
 CLEAN_SECS = 3600.0
 _SETTLE_SECS = 2.0

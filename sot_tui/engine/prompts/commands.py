@@ -1,7 +1,5 @@
 """Handlers of the commands that change a queue or stop a turn. `prompt_intake.py` takes new prompts."""
 
-from __future__ import annotations
-
 from sot_tui.engine.client import (
     CommandOutcome,
     EditPrompt,

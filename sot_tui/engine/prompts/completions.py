@@ -1,10 +1,7 @@
 """Completes a word of a prompt on the agent's machine: a file, a command or an issue."""
 
-from __future__ import annotations
-
 import os
 import re
-from typing import TYPE_CHECKING
 
 from sot_tui.agents.prompts import saved_commands, syntax
 from sot_tui.agents.sessions.session import parse_json_object
@@ -17,9 +14,7 @@ from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.prompts.attaching import Addressee, find_addressee
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
 from sot_tui.git import file_search, gh
-
-if TYPE_CHECKING:
-    from sot_tui.engine.core import EngineCore
+lazy from sot_tui.engine.core import EngineCore
 
 COMPLETIONS_LIMIT = 50
 ISSUE_CHARS = 20_000

@@ -1,23 +1,18 @@
 """Who is continued after a limit or a passing error, and how often each was tried: `tui/continuing.json`."""
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING, NamedTuple
+from collections.abc import Mapping
+from typing import NamedTuple
 
-from sot_tui.agents.sessions.turn_mark import TurnMark  # noqa: TC001  (decoding uses it)
+from sot_tui.agents.sessions.turn_mark import TurnMark
 from sot_tui.base import paths
 from sot_tui.base.json_file import JsonFile
 from sot_tui.base.json_values import decode_stored, encode_value
 from sot_tui.fleet.agent_keys import parse_terminal_id
 from sot_tui.fleet.roster import get_roster
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.engine.terminals.row_manager import RowManager
-    from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.engine.terminals.row_manager import RowManager
+lazy from sot_tui.fleet.agent_view import AgentView
 
 _KEPT_SECS = 8 * 86400.0
 """How long the record of an agent outside our terminals is kept. This is longer than a weekly limit."""

@@ -4,10 +4,6 @@ The agent's plugin or server is asked first, and then its own log decides. A pro
 never arrived. Whatever cannot be proved is left to the user.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from sot_tui.agents.report import DONE, ERROR, IDLE, REPORT
 from sot_tui.comm.facts import USER
 from sot_tui.engine.prompts import keyboard, plugin_route, server_route
@@ -17,13 +13,11 @@ from sot_tui.engine.terminals.conversation_excerpts import read_prompts_since
 from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
 from sot_tui.fleet.roster import get_roster
 from sot_tui.hooks.hook_events import classify_prompt_sender
-
-if TYPE_CHECKING:
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.engine.sessions.session_watch import SessionWatcher
-    from sot_tui.engine.terminals.row_manager import RowManager
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.queue_file import StoredPrompt
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.engine.sessions.session_watch import SessionWatcher
+lazy from sot_tui.engine.terminals.row_manager import RowManager
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.queue_file import StoredPrompt
 
 RECOVER_SECS = 30.0
 """How long to wait for proof. On a busy machine, an agent needs that long to reconnect and to show its session."""

@@ -1,14 +1,12 @@
 """Queues prompts for agents. Runs one worker per prompt queue, and saves a removed agent's prompts as drafts."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re
+from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, field
 from functools import partial
-from typing import TYPE_CHECKING
 
 from sot_tui.agents.sessions.session import BY_QUEUE, BY_SERVER
 from sot_tui.base.errors import RefusedError, UnreadableError
@@ -40,13 +38,9 @@ from sot_tui.fleet.queue_file import BY_USER, INTERRUPTED, StoredPrompt, StoredP
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values.prompts import CONTINUE_PROMPT, NO_QUEUE, Continuation
 from sot_tui.fleet.values.states import State
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable
-
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.engine.terminals.row_manager import RowManager
-    from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.engine.terminals.row_manager import RowManager
+lazy from sot_tui.fleet.agent_view import AgentView
 
 REPLY_SECS = 3.0
 """How long a sender waits to learn whether an idle agent accepted the prompt."""

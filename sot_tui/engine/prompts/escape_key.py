@@ -1,18 +1,12 @@
 """Presses Esc in an agent's terminal, to stop its turn or to close the dialog of a usage limit."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from sot_tui.engine.prompts.typing_obstacles import is_user_typing
 from sot_tui.engine.terminals.capsule.write_results import WriteRefused, WriteUnanswered, Written
 from sot_tui.engine.terminals.row import TerminalRequestRefused
 from sot_tui.wake import dialog
 from sot_tui.wake.screen_lines import read_screen_lines
-
-if TYPE_CHECKING:
-    from sot_tui.engine.terminals.row_manager import RowManager
-    from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
+lazy from sot_tui.engine.terminals.row_manager import RowManager
+lazy from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
 
 CLOSE_SECS = 10.0
 """How long a dialog may take to close."""

@@ -1,9 +1,6 @@
 """Stops an agent's turn: through its plugin or server if it has one, else by pressing Esc in its terminal."""
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog
 from sot_tui.agents.sessions.session import BY_SERVER
@@ -12,7 +9,7 @@ from sot_tui.engine.command_types.command import CommandOutcome
 from sot_tui.engine.prompts import escape_key
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
 from sot_tui.engine.prompts.plugin_route import PluginRoute
-from sot_tui.engine.prompts.queues import hold_after_interrupt
+from sot_tui.engine.prompts.queues import PromptQueueStore, hold_after_interrupt
 from sot_tui.engine.prompts.route import PromptReadiness
 from sot_tui.engine.prompts.server_route import ServerRoute
 from sot_tui.engine.sessions.session_watch import create_session_watcher
@@ -22,11 +19,8 @@ from sot_tui.fleet.agent_keys import PLUGIN
 from sot_tui.fleet.evidence import derive_state_ignoring_background_tasks
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values.states import State
-
-if TYPE_CHECKING:
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.engine.prompts.queues import PromptQueueStore
-    from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.fleet.agent_view import AgentView
 
 STOP_SECS = 8.0
 POLL_SECS = 0.1

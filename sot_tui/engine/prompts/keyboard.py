@@ -1,11 +1,11 @@
 """The route that delivers prompts by typing. It takes the typist's turn for each `TypingAttempt`."""
 
-from __future__ import annotations
-
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING
+lazy import asyncio
 
 from sot_tui.agents import input_boxes
+from sot_tui.agents.input_boxes import InputBoxStyle
 from sot_tui.agents.prompts.attachments import ExpandedPrompt
 from sot_tui.agents.prompts.syntax import escape_quoted_paths
 from sot_tui.agents.report import WORKING, StatusReport
@@ -24,16 +24,10 @@ from sot_tui.engine.terminals.row import TerminalRequestRefused
 from sot_tui.wake import input_box, pastes
 from sot_tui.wake.intake import NOT_READING, NOT_SHOWN
 from sot_tui.wake.policy import USER_TYPING_SECS
-
-if TYPE_CHECKING:
-    import asyncio
-    from collections.abc import Awaitable, Callable
-
-    from sot_tui.agents.definition import AgentDefinition
-    from sot_tui.agents.input_boxes import InputBoxStyle
-    from sot_tui.engine.terminals.row_manager import RowManager
-    from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
-    from sot_tui.fleet.queue_file import StoredPrompt
+lazy from sot_tui.agents.definition import AgentDefinition
+lazy from sot_tui.engine.terminals.row_manager import RowManager
+lazy from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
+lazy from sot_tui.fleet.queue_file import StoredPrompt
 
 BY_KEYS = "keys"
 _ROUTE_STOPS = {"esc": route.ESC, "error": route.ERROR}

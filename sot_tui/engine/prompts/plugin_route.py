@@ -5,15 +5,14 @@ only the prompts addressed to the parent of the connecting process. So a command
 connection to send a prompt, or to receive another agent's prompts.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os
 import re
+from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from sot_tui.agents.channels.request_form import list_or_empty
 from sot_tui.agents.prompts import syntax
@@ -22,12 +21,8 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.engine.prompts import route
 from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus, PromptReadiness
 from sot_tui.hooks.plugin import is_plugin_installed
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.engine.executors import ThreadRunner
-    from sot_tui.fleet.queue_file import StoredPrompt
+lazy from sot_tui.engine.executors import ThreadRunner
+lazy from sot_tui.fleet.queue_file import StoredPrompt
 
 ATTEMPT_PREFIX = "plugin:"
 RESULT_SECS = 60.0

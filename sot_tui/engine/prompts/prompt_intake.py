@@ -3,16 +3,15 @@
 The user has no other copy of a first task, so one that cannot be queued at once is saved as a draft.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 from dataclasses import replace
-from typing import TYPE_CHECKING
+from typing import Any
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine.client import (
     UNSENT_PROMPT,
+    Command,
     CommandOutcome,
     DeleteDraft,
     EventTopic,
@@ -30,12 +29,7 @@ from sot_tui.engine.prompts.dispatcher import PromptDispatcher
 from sot_tui.engine.prompts.waiting_prompts import resolve_condition
 from sot_tui.fleet.agent_keys import parse_terminal_id
 from sot_tui.fleet.roster import get_roster
-
-if TYPE_CHECKING:
-    from typing import Any
-
-    from sot_tui.engine.client import Command
-    from sot_tui.engine.core import EngineCore
+lazy from sot_tui.engine.core import EngineCore
 
 JOIN_SECS = 90.0
 POLL_SECS = 0.2

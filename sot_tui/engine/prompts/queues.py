@@ -1,11 +1,9 @@
 """The engine's prompt queues. Every change is saved to disk before it is shown or acted on."""
 
-from __future__ import annotations
-
 import asyncio
 import errno
+from collections.abc import Callable, Mapping
 from itertools import filterfalse
-from typing import TYPE_CHECKING
 
 from sot_tui.agents.prompts import syntax
 from sot_tui.base.errors import RefusedError, UnreadableError
@@ -17,12 +15,8 @@ from sot_tui.fleet.planned.conditions import NOW, ConditionVerdict, StartConditi
 from sot_tui.fleet.queue_file import QueueFileContents, StoredPrompt, StoredPromptQueue
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values.prompts import SentPrompt
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.fleet.agent_view import AgentView
 
 MAX_PROMPTS = 200
 """Per queue."""

@@ -1,15 +1,11 @@
 """The interface for ways (routes) to deliver prompts, and the rules for pausing a queue after an agent's turn."""
 
-from __future__ import annotations
-
+from collections.abc import Iterable
 from dataclasses import dataclass
 from enum import Enum
-from typing import TYPE_CHECKING, Protocol
+from typing import Protocol
 
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from sot_tui.fleet.queue_file import StoredPrompt
+lazy from sot_tui.fleet.queue_file import StoredPrompt
 
 ESC = "you stopped its turn"
 ERROR = "its turn failed"

@@ -1,9 +1,7 @@
 """Chooses how to deliver a prompt, so that the model gets the same request as if the user had typed it."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
+lazy import asyncio
 
 from sot_tui.agents import abilities, catalog
 from sot_tui.agents.adapters.lookup import get_adapter
@@ -22,18 +20,14 @@ from sot_tui.engine.prompts.keyboard import BY_KEYS, TypingOrPluginRoute, Typing
 from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus, PromptReadiness, PromptRoute
 from sot_tui.fleet.agent_keys import PLUGIN, SERVER
 from sot_tui.fleet.terminals import LOADING, agent_kind_in_terminal, is_loading_conversation
-
-if TYPE_CHECKING:
-    import asyncio
-
-    from sot_tui.agents.prompts.attachments import AttachmentStore
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.engine.executors import ThreadRunner
-    from sot_tui.engine.sessions.session_watch import SessionWatcher
-    from sot_tui.engine.terminals.row_manager import RowManager
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.queue_file import StoredPrompt
-    from sot_tui.fleet.values.terminals import RowSnapshot
+lazy from sot_tui.agents.prompts.attachments import AttachmentStore
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.engine.executors import ThreadRunner
+lazy from sot_tui.engine.sessions.session_watch import SessionWatcher
+lazy from sot_tui.engine.terminals.row_manager import RowManager
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.queue_file import StoredPrompt
+lazy from sot_tui.fleet.values.terminals import RowSnapshot
 
 CONNECTING = "it is not ready yet"
 CONNECT_SECS = 4.0

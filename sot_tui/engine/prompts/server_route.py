@@ -1,10 +1,8 @@
 """Delivers prompts to Codex through its server, or through `codex queue` if it runs without one."""
 
-from __future__ import annotations
-
 import subprocess
+from collections.abc import Callable
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.adapters.server import AgentServer, parse_slash_command
@@ -16,14 +14,9 @@ from sot_tui.comm.facts import USER
 from sot_tui.engine.prompts import route
 from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus, PromptReadiness
 from sot_tui.hooks.hook_events import classify_prompt_sender
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.engine.executors import ThreadRunner
-    from sot_tui.engine.sessions.session_watch import SessionWatcher
-    from sot_tui.fleet.queue_file import StoredPrompt
-
+lazy from sot_tui.engine.executors import ThreadRunner
+lazy from sot_tui.engine.sessions.session_watch import SessionWatcher
+lazy from sot_tui.fleet.queue_file import StoredPrompt
 
 ATTEMPT_PREFIX = "server:"
 

@@ -4,12 +4,11 @@ Text goes only into an input box that is known to be empty, and only as a bracke
 the terminal's typist throughout. Text that could not be sent stays in the box, and is not pasted a second time.
 """
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING, NamedTuple
+from collections.abc import Callable
+from typing import NamedTuple
 
-from sot_tui.agents.input_boxes import BARRED, BORDERED
+from sot_tui.agents.input_boxes import BARRED, BORDERED, InputBoxStyle
 from sot_tui.agents.report import BLOCKED, WORKING
 from sot_tui.base.race_points import notify_test_of_race_point
 from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus
@@ -27,14 +26,9 @@ from sot_tui.engine.terminals.row import TerminalRequestRefused
 from sot_tui.engine.terminals.terminal_values import TerminalInputModes, TerminalSnapshot
 from sot_tui.wake import dialog, input_box, leftovers, pastes
 from sot_tui.wake.policy import STILL_SECS
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.agents.input_boxes import InputBoxStyle
-    from sot_tui.agents.prompts.attachments import ExpandedPrompt
-    from sot_tui.engine.terminals.row_manager import RowManager
-    from sot_tui.wake.terminal import ScreenSnapshot
+lazy from sot_tui.agents.prompts.attachments import ExpandedPrompt
+lazy from sot_tui.engine.terminals.row_manager import RowManager
+lazy from sot_tui.wake.terminal import ScreenSnapshot
 
 SETTLE_SECS = 0.2
 """How long the input box must look right before we type. Some agents treat an earlier Enter as part of the paste."""

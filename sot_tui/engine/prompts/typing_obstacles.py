@@ -1,19 +1,13 @@
 """Decides from a terminal's snapshot whether a prompt may be typed there. No I/O."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from sot_tui.agents import input_boxes, terminal_status
 from sot_tui.agents.report import BLOCKED, WORKING
 from sot_tui.engine.terminals.capsule.emulation import extract_input_modes
 from sot_tui.wake import input_box
 from sot_tui.wake.policy import USER_TYPING_SECS
-
-if TYPE_CHECKING:
-    from sot_tui.agents.definition import AgentDefinition
-    from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
-    from sot_tui.engine.terminals.typist import Typist
+lazy from sot_tui.agents.definition import AgentDefinition
+lazy from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
+lazy from sot_tui.engine.terminals.typist import Typist
 
 UNKNOWN_BOX = "the agent's file has no [input], so type the prompt in its terminal"
 NOT_RUNNING = "it is not running"

@@ -1,27 +1,20 @@
 """Gives prompts their start conditions, and releases each one to its queue's worker when its condition is met."""
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING
+from collections.abc import Callable
 
 from sot_tui.engine.client import CommandOutcome, EventTopic, ReschedulePrompt
 from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.features import add_service
 from sot_tui.engine.planned.judge import POLL_SECS, ConditionJudge
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
-from sot_tui.fleet.planned.conditions import IN_TURN
+from sot_tui.fleet.planned.conditions import IN_TURN, StartCondition
 from sot_tui.fleet.planned.readiness import can_take_prompt
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.stopped_agents import find_usage_plan
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.engine.prompts.queues import PromptQueueStore
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.planned.conditions import StartCondition
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.engine.prompts.queues import PromptQueueStore
+lazy from sot_tui.fleet.agent_view import AgentView
 
 START_SECS = 3.0
 """How long a new engine takes to learn which agents are working."""

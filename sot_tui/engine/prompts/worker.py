@@ -1,11 +1,9 @@
 """Delivers the prompts of one queue to its agent: one after each finished turn, and each at most once."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import UnreadableError
 from sot_tui.engine.client import EventTopic, ResumeRow
@@ -25,12 +23,8 @@ from sot_tui.fleet.turns.last_turn import TURN_END_SECS, has_gone_on
 from sot_tui.fleet.usage import format_local_time
 from sot_tui.fleet.values.states import State
 from sot_tui.wake.input_box import DRAFT
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.fleet.agent_view import AgentView
 
 RETRY_SECS = 0.5
 TICK_SECS = 3.0

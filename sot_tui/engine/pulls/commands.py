@@ -3,13 +3,12 @@
 The worker has the environment of the dashboard that asked, and with it the user's ssh agent, PATH and gh login.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
+from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import replace
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from sot_tui.base.errors import RefusedError, describe_error
 from sot_tui.engine import event_log
@@ -33,12 +32,8 @@ from sot_tui.engine.pulls.polling import PullRequestPoller
 from sot_tui.engine.service_supervisor import wait_for_event
 from sot_tui.fleet.roster import get_roster
 from sot_tui.git.pulls.cache import PullRequestCache
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Mapping
-
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.fleet.agent_view import AgentView
 
 WAIT_SECS = 5.0
 """The longest that a caller waits for a job's progress to change."""

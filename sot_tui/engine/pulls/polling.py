@@ -6,12 +6,10 @@ Polling runs no git commands. Results are cached in a file. Other processes writ
 changes.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
+from collections.abc import Callable
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import SotError
 from sot_tui.engine.comm.home_scan import MessageFolderScanner
@@ -25,13 +23,9 @@ from sot_tui.git import gh
 from sot_tui.git.pulls import matching, tracking
 from sot_tui.git.pulls.cache import CachedRepositoryPullRequests, PullRequestCacheContents
 from sot_tui.git.pulls.values import CLOSED
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.git.changes import GitSnapshot
-    from sot_tui.git.checkout import Checkout
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.git.changes import GitSnapshot
+lazy from sot_tui.git.checkout import Checkout
 
 CHECK_SECS = 2.0
 """How often to check whether the cache has changed or a request is due."""

@@ -5,8 +5,6 @@ the engine over a socket, like `merges/worker.py`. If the engine goes away, the 
 a push or merge that has begun is completed.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from functools import partial
 from typing import Any

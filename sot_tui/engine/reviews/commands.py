@@ -1,7 +1,5 @@
 """Handlers of the commands that read an agent's changes, and store the user's review and a project's settings."""
 
-from __future__ import annotations
-
 import os
 from dataclasses import replace
 from functools import partial

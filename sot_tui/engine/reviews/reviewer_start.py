@@ -1,8 +1,6 @@
 """Works out the program, arguments and environment that a reviewer would have if the user started it in the project."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Mapping
 
 from sot_tui.agents import conversations, custom_agents
 from sot_tui.agents.definition import expand_home
@@ -12,14 +10,10 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.engine.terminals.environment import agent_accounts, agent_environment, agent_shell
 from sot_tui.git.project_environment import strip_other_project_variables
 from sot_tui.spawn import start_defaults
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.engine.terminals.row import Row
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.git.reviews.reviewer_run import ReviewTask
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.engine.terminals.row import Row
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.git.reviews.reviewer_run import ReviewTask
 
 
 def plan_start(

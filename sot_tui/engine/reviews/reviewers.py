@@ -3,13 +3,11 @@
 Requests are stored by work folder. So one can be made before its agent exists, and a restart begins it again.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shutil
+from collections.abc import Callable, Mapping
 from functools import partial
-from typing import TYPE_CHECKING
 
 from sot_tui.agents.reviewers import REVIEWERS, choose_reviewer
 from sot_tui.agents.sessions.session import REVIEW_COPIES
@@ -37,13 +35,9 @@ from sot_tui.git.checks.check import CheckState
 from sot_tui.git.reviews.comments import format_findings
 from sot_tui.git.reviews.reviewer_run import ReviewResult, ReviewTask
 from sot_tui.git.reviews.store import ReviewStore
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.planned.proposals import Proposal
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.planned.proposals import Proposal
 
 MAX_RUNNING = 3
 MAX_TASK_CHARS = 40_000

@@ -3,16 +3,23 @@
 When a review ends this way, its unsent comments are saved as a message draft, so that the user can still send them.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
+from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import RefusedError, UnreadableError, describe_error
-from sot_tui.engine.client import UNSENT_PROMPT, DiffResult, EventTopic, FileLinesResult, SavedCodeReview, SavedDraft
+from sot_tui.engine.client import (
+    UNSENT_PROMPT,
+    DiffResult,
+    EventTopic,
+    FileLinesResult,
+    ReadDiff,
+    ReadFileLinesForDiff,
+    SavedCodeReview,
+    SavedDraft,
+)
 from sot_tui.engine.core import SHUTDOWN_SECS, EngineCore
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.features import add_service
@@ -24,13 +31,7 @@ from sot_tui.git.reviews.comments import format_comments
 from sot_tui.git.reviews.objects import ReviewDiffReader
 from sot_tui.git.reviews.store import ReviewStore, list_reviews_of_removed_worktrees
 from sot_tui.git.reviews.values import ReviewedVersion
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.engine.client import ReadDiff, ReadFileLinesForDiff
-    from sot_tui.git.changes import GitSnapshot
-
+lazy from sot_tui.git.changes import GitSnapshot
 
 SWEEP_SECS = 60.0
 """How often to look for reviews of removed worktrees, while a dashboard is open."""

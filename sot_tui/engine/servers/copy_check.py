@@ -1,18 +1,15 @@
 """Before a list is planned here, asks the servers that hold its project's lines, so that a lost copy holds none."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from sot_tui.agents.definition import expand_home
 from sot_tui.base.errors import SotError
 from sot_tui.engine.jobs.worker_process import WorkerLauncher
-
-if TYPE_CHECKING:
-    from sot_tui.engine.client import PlanTasks
-    from sot_tui.engine.core import EngineCore
+lazy from sot_tui.engine.client import PlanTasks
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.git import git
+lazy from sot_tui.servers import outcomes
 
 _WAIT_SECS = 5.0
 """How long a plan waits. The worker goes on after that, and a later plan sees what it has learnt."""
@@ -50,9 +47,6 @@ class CopyCheck:
 
 
 def _list_servers(folder: str) -> list[str]:
-    from sot_tui.git import git  # noqa: PLC0415  (as above)
-    from sot_tui.servers import outcomes  # noqa: PLC0415  (not needed to draw the first list)
-
     with suppress(SotError, OSError, ValueError):  # the plan says what is wrong with its folder
         return outcomes.list_servers_with_open_tasks(git.find_common_git_folder(folder))
     return []

@@ -1,7 +1,5 @@
 """The process that surveys a project's copies for `copy_check.py`, and exits. It sends no commit."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import Any
 

@@ -4,30 +4,23 @@ Home reads the list, and knows which lines have run here. The server knows its a
 A preview sends no commit.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from sot_tui.agents.prompts.attachments import AttachmentStore
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.json_values import JsonDecodingError, decode_value, encode_command
 from sot_tui.base.plurals import pluralize
-from sot_tui.engine.client import TaskPlan
+from sot_tui.engine.client import PlanTasks, TaskPlan
 from sot_tui.fleet.planned.warnings import servers as server_warnings
 from sot_tui.fleet.planned.warnings.project import BASE_FAILS, BASE_LACKS, FILES, NOT_APPROVED, SETUP
 from sot_tui.servers import guards, links, plan_warnings, proposing, secrets, sending
+from sot_tui.servers.links import Link
+from sot_tui.servers.sending import ProjectBranch
 from sot_tui.servers.values import SurveyQuestion
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.engine.client import PlanTasks
-    from sot_tui.fleet.planned.warnings.values import PlanWarning
-    from sot_tui.servers.connection import Server
-    from sot_tui.servers.links import Link
-    from sot_tui.servers.sending import ProjectBranch
+lazy from sot_tui.fleet.planned.warnings.values import PlanWarning
+lazy from sot_tui.servers.connection import Server
 
 
 def forward_plan(server: Server, request: PlanTasks, draft: TaskPlan, attachment_tags: Sequence[str]) -> TaskPlan:

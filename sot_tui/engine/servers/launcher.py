@@ -1,15 +1,11 @@
 """Runs a command in `worker.py`, where git and ssh have the environment of the dashboard that sent it."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from sot_tui.base.json_values import encode_command
 from sot_tui.engine import event_log
 from sot_tui.engine.jobs.worker_process import WorkerLauncher
-
-if TYPE_CHECKING:
-    from sot_tui.engine.commands import CommandContext
+lazy from sot_tui.engine.commands import CommandContext
 
 
 async def run_in_worker[T](context: CommandContext, result_type: type[T], command: Any, **more: object) -> T:

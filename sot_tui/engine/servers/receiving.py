@@ -1,12 +1,10 @@
 """On a server: the handlers of the commands that a project's home sends."""
 
-from __future__ import annotations
-
 import base64
 import binascii
 import os
+from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING
 
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError, SotError, describe_error
@@ -30,9 +28,7 @@ from sot_tui.engine.outcomes.tracker import OutcomeTracker
 from sot_tui.engine.servers.launcher import run_in_worker
 from sot_tui.fleet import labels, occupants
 from sot_tui.git.copies import ProjectCopy
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
+lazy from sot_tui.servers import creating, receiving, secret_removal, surveying
 
 
 async def _run_in_thread[T](context: CommandContext, work: Callable[[], T]) -> T:
@@ -44,8 +40,6 @@ async def _run_in_thread[T](context: CommandContext, work: Callable[[], T]) -> T
 
 @command_handler(SurveyFolder, rescan=False)
 async def _survey_folder(context: CommandContext, command: SurveyFolder) -> FolderSurvey:
-    from sot_tui.servers import surveying  # noqa: PLC0415  (most engines serve no other machine)
-
     await context.get(OutcomeTracker).catch_up()
     fleet = context.core.fleet
     names = labels.get_display_names_by_key(fleet)
@@ -56,8 +50,6 @@ async def _survey_folder(context: CommandContext, command: SurveyFolder) -> Fold
 
 @command_handler(CreateCopy, log=EventTopic.MERGE, rescan=False)
 async def _create_copy(context: CommandContext, command: CreateCopy) -> CommandOutcome:
-    from sot_tui.servers import creating, surveying  # noqa: PLC0415  (as above)
-
     folder = surveying.resolve_folder(command.folder, context.environ)
     copy = ProjectCopy(command.home, command.project)
     await _run_in_thread(context, partial(creating.create_copy, folder, copy, command.object_format))
@@ -66,8 +58,6 @@ async def _create_copy(context: CommandContext, command: CreateCopy) -> CommandO
 
 @command_handler(DiscardEmptyCopy, log=EventTopic.MERGE, rescan=False)
 async def _discard_empty_copy(context: CommandContext, command: DiscardEmptyCopy) -> CommandOutcome:
-    from sot_tui.servers import creating, surveying  # noqa: PLC0415  (as above)
-
     folder = surveying.resolve_folder(command.folder, context.environ)
     copy = ProjectCopy(command.home, command.project)
     is_removed = await _run_in_thread(context, partial(creating.discard_empty_copy, folder, copy))
@@ -79,8 +69,6 @@ async def _discard_empty_copy(context: CommandContext, command: DiscardEmptyCopy
 
 @command_handler(SaveSecrets, log=EventTopic.OPERATOR, rescan=False)
 async def _save_secrets(context: CommandContext, command: SaveSecrets) -> CommandOutcome:
-    from sot_tui.servers import creating  # noqa: PLC0415  (as above)
-
     def save() -> None:
         try:
             files = {name: base64.b64decode(text, validate=True) for name, text in command.files}
@@ -97,8 +85,6 @@ async def _save_secrets(context: CommandContext, command: SaveSecrets) -> Comman
 
 @command_handler(RemoveSecrets, log=EventTopic.OPERATOR, rescan=False)
 async def _remove_secrets(context: CommandContext, command: RemoveSecrets) -> RemovedSecrets:
-    from sot_tui.servers import secret_removal  # noqa: PLC0415  (as above)
-
     remove = partial(secret_removal.remove_secrets, context.environ, command.folder)
     removed, kept = await _run_in_thread(context, remove)
     message = f"Removed the secrets that were sent for {command.folder}"
@@ -108,8 +94,6 @@ async def _remove_secrets(context: CommandContext, command: RemoveSecrets) -> Re
 
 @command_handler(ReceiveBranch)
 async def _receive_branch(context: CommandContext, command: ReceiveBranch) -> CommandOutcome:
-    from sot_tui.servers import receiving  # noqa: PLC0415  (as above)
-
     update = command.update
     while undone := await _run_in_thread(context, partial(receiving.find_undone_landing, update)):
         undo = UndoMerge(update.folder, undone, is_for_home=True, caller_pid=command.caller_pid)

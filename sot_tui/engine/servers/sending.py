@@ -1,9 +1,8 @@
 """At home: the handlers of the commands that send a project to a server, and fetch its work."""
 
-from __future__ import annotations
-
+from collections.abc import Mapping
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.engine.client import (
@@ -19,13 +18,9 @@ from sot_tui.engine.client import (
     SentProject,
     TakeBackSecrets,
 )
-from sot_tui.engine.commands import command_handler
+from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.servers.launcher import run_in_worker
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.engine.commands import CommandContext
+lazy from sot_tui.servers import gone_branches, links
 
 
 @command_handler(FindSentProject, rescan=False)
@@ -37,8 +32,6 @@ async def _find_sent_project(context: CommandContext, command: FindSentProject) 
 
 
 def _describe_sent_project(environ: Mapping[str, str], command: FindSentProject) -> SentProject:
-    from sot_tui.servers import gone_branches, links  # noqa: PLC0415  (most users have no other machine)
-
     folder = links.find_own_folder(environ, command.machine, command.folder)
     if link := links.find_link_of_copy(environ, command.machine, command.folder):
         with suppress(SotError, OSError):  # the next step says what is wrong with the project

@@ -1,7 +1,5 @@
 """The process that runs one command between a project's home and its server, on either of them, and exits."""
 
-from __future__ import annotations
-
 from functools import partial
 from typing import Any
 

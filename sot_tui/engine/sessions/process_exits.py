@@ -1,14 +1,9 @@
 """Reports the exit of other processes as an event, on systems that have process descriptors (Linux's pidfd)."""
 
-from __future__ import annotations
-
 import asyncio
 import os
+from collections.abc import Callable
 from contextlib import suppress
-from typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 MAX_WATCHED = 256
 """Each watched process takes a file descriptor, and a process may usually open 1,024."""

@@ -4,13 +4,11 @@ It polls, and also rescans when a file changes, an agent's server sends an event
 hooks do not report the current conversation, it tracks which one each terminal is in.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
+from collections.abc import Callable, Mapping
 from contextlib import aclosing, suppress
 from functools import partial
-from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog, conversations
 from sot_tui.agents.adapters.lookup import get_adapter
@@ -33,18 +31,13 @@ from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet import session_matching
 from sot_tui.fleet.turns.events import SESSION_FILES_SERVICE
 from sot_tui.setup import missing_steps
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-
-    from sot_tui.agents.adapters.interface import ProposedPlan
-    from sot_tui.agents.adapters.server import AgentServer, ServerRequest
-    from sot_tui.comm.home import CommHome
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.engine.terminals.dialogs import TerminalDialogController
-    from sot_tui.engine.terminals.row_manager import RowManager
-    from sot_tui.fleet.values.fleet import Fleet
-
+lazy from sot_tui.agents.adapters.interface import ProposedPlan
+lazy from sot_tui.agents.adapters.server import AgentServer, ServerRequest
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.engine.terminals.dialogs import TerminalDialogController
+lazy from sot_tui.engine.terminals.row_manager import RowManager
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 STEP_MS = 150
 """The polling step where inotify is unavailable. Each step uses CPU even while nothing happens."""

@@ -1,16 +1,11 @@
 """Periodically returns freed memory to the operating system, since glibc keeps most of it otherwise."""
 
-from __future__ import annotations
-
 import asyncio
 import ctypes
+from collections.abc import Callable
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from sot_tui.engine.features import add_service
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 INTERVAL_SECS = 60.0
 

@@ -1,8 +1,6 @@
 """Handlers of the commands behind the dashboard's two set-up dialogs: agents' hooks, and push notifications."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Mapping
 
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError, SotError
@@ -18,15 +16,12 @@ from sot_tui.engine.client import (
 from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.machines.caller_environments import CallerEnvironmentResolver
 from sot_tui.hooks import disabled_hooks, install_targets
+from sot_tui.hooks.install_targets import InstallTarget
 from sot_tui.notify import settings
 from sot_tui.setup import missing_steps, other_terminals
 from sot_tui.setup.other_terminals import AgentSetupPlan, SetupComponent
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.hooks.install_targets import InstallTarget
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.notify import sample_push
 
 _CHANGE_SUMMARIES = {
     SetupComponent.HOOKS: ("Hooks", "You can answer agents from here."),
@@ -144,8 +139,6 @@ def _preview_push_setup(home: CommHome, environ: Mapping[str, str]) -> PushSetup
 def _save_topic_and_send_test_push(
     home: CommHome, environ: Mapping[str, str], command: ApplyPushSetup
 ) -> CommandOutcome:
-    from sot_tui.notify import sample_push  # noqa: PLC0415  (most users do not use push notifications)
-
     reason = missing_steps.explain_why_push_setup_has_no_effect(environ)
     if reason:
         raise RefusedError(reason)

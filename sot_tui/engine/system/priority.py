@@ -1,10 +1,8 @@
 """Keeps checks and the commands of planned tasks at a low priority, so that the dashboard and the agents stay quick."""
 
-from __future__ import annotations
-
 import asyncio
 import os
-from typing import TYPE_CHECKING
+from collections.abc import Callable
 
 from sot_tui.agents import catalog
 from sot_tui.base import processes
@@ -14,11 +12,7 @@ from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values.states import State
 from sot_tui.git import priority
 from sot_tui.git.checks.check import CheckState
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.engine.core import EngineCore
+lazy from sot_tui.engine.core import EngineCore
 
 INTERVAL_SECS = 2.0
 _MAX_PROCESSES = 500

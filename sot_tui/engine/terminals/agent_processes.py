@@ -1,17 +1,12 @@
 """Looks at the processes of the agent in one of our terminals."""
 
-from __future__ import annotations
-
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from sot_tui.base import paths, processes
 from sot_tui.base.clock import is_within
 from sot_tui.base.errors import SotError
 from sot_tui.engine.terminals.capsule import run_folder
-
-if TYPE_CHECKING:
-    from sot_tui.engine.core import EngineCore
+lazy from sot_tui.engine.core import EngineCore
 
 LONGEST_START_SECS = 1800.0
 """After this long, an agent's silence is no longer excused. One of its programs may simply never rest."""

@@ -4,13 +4,11 @@ A folder has one agent terminal, unless the user shares it. A past conversation 
 existing one is switched to it. All possible checks run before a running agent is stopped or a worktree is created.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
+from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from functools import partial
-from typing import TYPE_CHECKING
 
 from sot_tui.agents import abilities, catalog, conversations
 from sot_tui.agents.installed import AgentUnavailable
@@ -35,12 +33,8 @@ from sot_tui.fleet.terminals import ENDED_BY_USER
 from sot_tui.identity import session_identity
 from sot_tui.identity.handle_owners import AddressOwnerLookup
 from sot_tui.spawn import spawning
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.engine.terminals.row_manager import RowManager
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.engine.terminals.row_manager import RowManager
 
 
 @command_handler(CreateRow, log=EventTopic.ROW)

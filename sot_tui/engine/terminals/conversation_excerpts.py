@@ -1,21 +1,15 @@
 """Reads an excerpt of an agent's current conversation, also after the agent has ended."""
 
-from __future__ import annotations
-
+from collections.abc import Collection, Mapping
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from sot_tui.agents.transcripts.reading import logs
 from sot_tui.agents.transcripts.reading.entries import PROMPT, ConversationExcerpt, TranscriptEntry, read_excerpt
 from sot_tui.base import paths
 from sot_tui.fleet.queries.agent_log import find_transcript
 from sot_tui.history.removed_agents import HAND_OVER_FOLDER
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Mapping
-
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.fleet.agent_view import AgentView
 
 TASK_FILE = "task.txt"
 

@@ -6,11 +6,10 @@ a turn, as the protocol requires. A closing is recorded for any session in which
 after "No" or Esc. Each change is recorded only after a short delay, because a hook fires before its dialog is drawn.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from sot_tui.agents import catalog
 from sot_tui.base.clock import Timestamp, parse_timestamp
@@ -22,12 +21,8 @@ from sot_tui.fleet import from_registry
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values.registry import RegistryEntry, RegistryReadStatus
 from sot_tui.identity import entry_updates
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 DEBOUNCE_SECS = 0.7
 """How long a change must persist before it is written."""

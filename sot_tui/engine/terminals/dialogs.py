@@ -5,13 +5,11 @@ made taller while it is read and answered. Each answer takes the typist's turn, 
 changed, so that a key pressed twice never answers the next dialog.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager, suppress
 from functools import partial
 from operator import ne
-from typing import TYPE_CHECKING
 from weakref import WeakValueDictionary
 
 from sot_tui.agents.channels.effects import NO_NUMBER
@@ -25,12 +23,8 @@ from sot_tui.engine.terminals.terminal_values import KeyPress
 from sot_tui.engine.terminals.typist import Answerable, NotAnswerable, Typist
 from sot_tui.wake import choices
 from sot_tui.wake.choices import ParsedDialog
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable
-
-    from sot_tui.base.clock import Clock
-    from sot_tui.engine.terminals.row_manager import RowManager
+lazy from sot_tui.base.clock import Clock
+lazy from sot_tui.engine.terminals.row_manager import RowManager
 
 REREAD_SECS = 0.15
 """Seconds between the two reads that must be identical: several frames of any agent."""

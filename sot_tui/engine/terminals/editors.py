@@ -1,7 +1,5 @@
 """Finds out whether the user is writing a prompt in an editor that an agent has opened."""
 
-from __future__ import annotations
-
 import os
 
 from sot_tui.base import processes

@@ -5,21 +5,16 @@ can still be viewed. An oversized screen is not saved, and a killed host process
 `capsule_protocol`, and is validated like any message in that protocol.
 """
 
-from __future__ import annotations
-
 import json
-from typing import TYPE_CHECKING, Any
+from collections.abc import Mapping
+from typing import Any
 
 from sot_tui.base import json_file
 from sot_tui.base.errors import UnreadableError
 from sot_tui.engine.terminals.capsule import capsule_protocol
 from sot_tui.engine.terminals.capsule.capsule_protocol import PROTOCOL_VERSION, MalformedCapsuleMessage
 from sot_tui.wake.terminal import ScreenSnapshot
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.base.disk import Disk
+lazy from sot_tui.base.disk import Disk
 
 FILE = "screen.json"
 LIMIT = 1 << 21

@@ -1,16 +1,10 @@
 """Keeps the session of an agent that was stopped because its task is finished: `session.json` in the run's folder."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from sot_tui.agents.sessions.session import Session
 from sot_tui.base.json_file import JsonFile, stored_as
 from sot_tui.base.json_values import encode_value
 from sot_tui.engine.terminals.capsule.run_folder import SESSION_FILE, run_folder_path
-
-if TYPE_CHECKING:
-    from sot_tui.base.disk import Disk
+lazy from sot_tui.base.disk import Disk
 
 REASON = "its task is finished"
 """This text is stored as the run's reason and compared later, so it must not change."""

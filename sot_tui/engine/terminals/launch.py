@@ -3,15 +3,13 @@
 A missing program is reported before the start, with the folders that were searched.
 """
 
-from __future__ import annotations
-
 import os
 import shlex
 import uuid
+from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
-from typing import TYPE_CHECKING
 
 from sot_tui.agents import arguments, catalog, chosen_model, conversations, custom_agents, permission_modes
 from sot_tui.agents.adapters.lookup import get_adapter
@@ -19,7 +17,7 @@ from sot_tui.agents.doors import own_server
 from sot_tui.agents.installed import AgentUnavailable, find_installed_program, find_program, is_executable
 from sot_tui.agents.releases import program_help
 from sot_tui.agents.sandboxes import caches
-from sot_tui.agents.sandboxes.interface import SANDBOX_VARIABLE
+from sot_tui.agents.sandboxes.interface import SANDBOX_VARIABLE, AgentSandbox, SandboxPlace
 from sot_tui.agents.talk import poll_command
 from sot_tui.agents.talk.row_briefing import (
     AgentLaunch,
@@ -46,15 +44,10 @@ from sot_tui.git.working_copy import setup_command
 from sot_tui.git.working_copy.environment import find_working_copy
 from sot_tui.hooks import install_targets, row_setup, task_briefing
 from sot_tui.setup import scripts
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.agents.definition import AgentDefinition, Argv
-    from sot_tui.agents.sandboxes.interface import AgentSandbox, SandboxPlace
-    from sot_tui.comm.home import CommHome
-    from sot_tui.engine.terminals.environment.agent_shell import AgentShell
-    from sot_tui.engine.terminals.row import Row
+lazy from sot_tui.agents.definition import AgentDefinition, Argv
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.engine.terminals.environment.agent_shell import AgentShell
+lazy from sot_tui.engine.terminals.row import Row
 
 _JOIN_FIRST = 'bin=$1 name=$2; shift 2; "$bin" join --name "$name"; exec "$@"'
 """Wrapper for an agent without a join hook: joins under the row's handle, then replaces itself with the agent."""

@@ -6,12 +6,10 @@ counts as an agent session only once a program in it registers. These functions 
 them in a thread.
 """
 
-from __future__ import annotations
-
 import os
 import time
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from sot_tui.agents import arguments, catalog, custom_agents, permission_modes
 from sot_tui.agents.definition import expand_home
@@ -38,12 +36,8 @@ from sot_tui.git.branches import start_point
 from sot_tui.identity import session_identity
 from sot_tui.identity.handle_owners import AddressOwnerLookup
 from sot_tui.spawn import spawning, start_defaults
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping, Sequence
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 MAX_RECENT_PROJECTS = 12
 LIST_SECS = 2.0

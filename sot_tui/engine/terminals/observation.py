@@ -1,15 +1,9 @@
 """Turns a capsule's snapshot into what the wake's rules judge."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from sot_tui.agents import terminal_status
 from sot_tui.wake.policy import TerminalObservation
-
-if TYPE_CHECKING:
-    from sot_tui.agents.definition import AgentDefinition
-    from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
+lazy from sot_tui.agents.definition import AgentDefinition
+lazy from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
 
 
 def build_terminal_observation(snapshot: TerminalSnapshot, definition: AgentDefinition) -> TerminalObservation:

@@ -5,9 +5,7 @@ same user on the same machine, so screens never pass through the engine. A faile
 the agent has ended; only the files in the terminal's folder decide that.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Mapping
 
 from sot_tui.base import paths
 from sot_tui.base.errors import SotError
@@ -16,12 +14,8 @@ from sot_tui.engine.client import TerminalUnavailable
 from sot_tui.engine.terminals import last_screen
 from sot_tui.engine.terminals.capsule import capsule_start, run_folder
 from sot_tui.engine.terminals.capsule.capsule_client import CapsuleClient, CapsuleUnreachable, CapsuleVersionMismatch
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.base.disk import Disk
-    from sot_tui.engine.executors import ThreadRunner
+lazy from sot_tui.base.disk import Disk
+lazy from sot_tui.engine.executors import ThreadRunner
 
 
 async def open_terminal_viewer(

@@ -5,9 +5,7 @@ does not reply within a few seconds is reported as unresponsive, and nothing blo
 typed into a remote terminal.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Mapping
 
 from sot_tui.base.text import sanitize_line
 from sot_tui.client import client as wire, endpoints
@@ -15,14 +13,10 @@ from sot_tui.client.topology import NoRouteToMachine
 from sot_tui.engine.client import CommandOutcome, RemoteAgentScreen
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.fleet.status.display import DONE_ON_OTHER_MACHINE
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.fleet.values.fleet import Fleet
-    from sot_tui.fleet.values.registry import RegistryEntry
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.fleet.values.registry import RegistryEntry
 
 REQUEST_SECS = 5.0
 """How long another machine has to reply. Opening an ssh connection takes one or two seconds."""

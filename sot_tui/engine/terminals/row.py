@@ -4,19 +4,13 @@ A terminal's configuration is saved in a file. Its lifecycle state is only obser
 I/O.
 """
 
-from __future__ import annotations
-
 import re
+from collections.abc import Container
 from enum import Enum
-from typing import TYPE_CHECKING
 
 from sot_tui.engine.command_types.frozen_dataclass import frozen
-
-if TYPE_CHECKING:
-    from collections.abc import Container
-
-    from sot_tui.agents.conversations import PastConversation
-    from sot_tui.agents.sessions.session import Session
+lazy from sot_tui.agents.conversations import PastConversation
+lazy from sot_tui.agents.sessions.session import Session
 
 
 class TerminalPhase(Enum):

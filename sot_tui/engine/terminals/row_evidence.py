@@ -6,14 +6,12 @@ protocol specifies for Claude Code. It is read sooner while a dialog is open, or
 state. A change counts only after two identical reads. This module never types into a terminal.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
-from typing import TYPE_CHECKING
 
 from sot_tui.agents import abilities, catalog, terminal_status
 from sot_tui.agents.report import DONE, NO_REPORT, REPORT, SCREEN, WORKING, StatusReport
@@ -29,15 +27,11 @@ from sot_tui.fleet.values.terminals import RowSnapshot
 from sot_tui.wake import choices, dialog
 from sot_tui.wake.screen_lines import read_screen_lines
 from sot_tui.wake.turn_endings import read_answer_end, read_early_ending
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-
-    from sot_tui.agents.definition import AgentDefinition
-    from sot_tui.comm.home import CommHome
-    from sot_tui.engine.executors import ThreadRunner
-    from sot_tui.engine.terminals.row_manager import RowManager
-    from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
+lazy from sot_tui.agents.definition import AgentDefinition
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.engine.executors import ThreadRunner
+lazy from sot_tui.engine.terminals.row_manager import RowManager
+lazy from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
 
 READ_SECS = 5.0
 """The interval between reads of a screen that keeps changing."""

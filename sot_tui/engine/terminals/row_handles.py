@@ -4,10 +4,8 @@ They are stored in the registry and in one file per agent (its identity file). T
 they are called in a thread.
 """
 
-from __future__ import annotations
-
+from collections.abc import Iterable, Mapping
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import SotError
 from sot_tui.comm import names, registry
@@ -16,13 +14,9 @@ from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.engine.terminals.environment import agent_environment
 from sot_tui.engine.terminals.row import FINAL_PHASES, RUNNING_PHASES, Row
 from sot_tui.identity import session_identity
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.engine.executors import ThreadRunner
-    from sot_tui.engine.terminals.row_table import ManagedTerminal
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.engine.executors import ThreadRunner
+lazy from sot_tui.engine.terminals.row_table import ManagedTerminal
 
 
 class RowAddresses:

@@ -4,12 +4,11 @@
 change to a row is made under that row's lock. The registry lock is only taken inside it, never the other way round.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from sot_tui.agents import catalog, custom_agents
 from sot_tui.agents.definition import AgentDefinition
@@ -35,14 +34,10 @@ from sot_tui.engine.terminals.row_table import ManagedTerminal, RowTable
 from sot_tui.engine.terminals.store import TerminalRecordStore, resolve_duplicate_addresses
 from sot_tui.history import removed_agents
 from sot_tui.identity.rows import SIDE_SHELL_HAS_NO_HANDLE
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.engine.executors import ThreadRunner
-    from sot_tui.engine.terminals.environment import agent_environment
-    from sot_tui.engine.terminals.environment.agent_shell import AgentShell
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.engine.executors import ThreadRunner
+lazy from sot_tui.engine.terminals.environment import agent_environment
+lazy from sot_tui.engine.terminals.environment.agent_shell import AgentShell
 
 
 class RowManager:

@@ -1,19 +1,13 @@
 """Keeps polling the process of each terminal, from the engine's start until the terminal is removed."""
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING
+from collections.abc import Awaitable, Callable
 
 from sot_tui.base.errors import SotError
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event, wait_for_next_poll
 from sot_tui.engine.terminals.row import STARTUP_CONCURRENCY, TerminalPhase
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
-    from sot_tui.engine.terminals.capsule.capsule_manager import CapsuleManager
-    from sot_tui.engine.terminals.row_table import ManagedTerminal, RowTable
+lazy from sot_tui.engine.terminals.capsule.capsule_manager import CapsuleManager
+lazy from sot_tui.engine.terminals.row_table import ManagedTerminal, RowTable
 
 POLL_SECS = 2.0
 """Interval between polls of a row's capsule (docs/reference/socket.md)."""

@@ -1,9 +1,8 @@
 """Starts the agent of an existing terminal again: as it was, under another account, or as another agent."""
 
-from __future__ import annotations
-
+from collections.abc import Callable, Mapping
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from sot_tui.agents import catalog
 from sot_tui.agents.installed import AgentUnavailable
@@ -19,15 +18,11 @@ from sot_tui.engine.terminals.row import (
     build_unknown_terminal_refusal,
 )
 from sot_tui.git.project_environment import strip_other_project_variables
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-
-    from sot_tui.agents.sessions.session import Session
-    from sot_tui.comm.home import CommHome
-    from sot_tui.engine.executors import ThreadRunner
-    from sot_tui.engine.terminals.capsule.capsule_manager import CapsuleManager
-    from sot_tui.engine.terminals.row_table import RowTable
+lazy from sot_tui.agents.sessions.session import Session
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.engine.executors import ThreadRunner
+lazy from sot_tui.engine.terminals.capsule.capsule_manager import CapsuleManager
+lazy from sot_tui.engine.terminals.row_table import RowTable
 
 
 class RowRestarts:

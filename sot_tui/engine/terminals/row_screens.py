@@ -1,10 +1,8 @@
 """Reads the screens of terminals, and types into them. It takes no lock and changes no row."""
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
 
 from sot_tui.engine.terminals.capsule.capsule_client import CapsuleUnreachable, wait_for_stable_screen
 from sot_tui.engine.terminals.capsule.write_results import WriteRefused, WriteResult, WriteUnanswered
@@ -15,14 +13,10 @@ from sot_tui.engine.terminals.row import (
     build_unknown_terminal_refusal,
 )
 from sot_tui.engine.terminals.typist import Typist
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.base.clock import Clock
-    from sot_tui.engine.terminals.row_table import ManagedTerminal
-    from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
-    from sot_tui.wake.default_colours import DefaultColours
+lazy from sot_tui.base.clock import Clock
+lazy from sot_tui.engine.terminals.row_table import ManagedTerminal
+lazy from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
+lazy from sot_tui.wake.default_colours import DefaultColours
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,20 +1,16 @@
 """This machine's terminals as the engine holds them in memory, and who listens for their changes."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-
-    from sot_tui.engine.executors import ThreadRunner
-    from sot_tui.engine.terminals.capsule.capsule_client import CapsuleClient, CapsuleStatus
-    from sot_tui.engine.terminals.row import Row
-    from sot_tui.engine.terminals.store import TerminalRecordStore
-    from sot_tui.engine.terminals.typist import Typist
+lazy from sot_tui.engine.executors import ThreadRunner
+lazy from sot_tui.engine.terminals.capsule.capsule_client import CapsuleClient, CapsuleStatus
+lazy from sot_tui.engine.terminals.row import Row
+lazy from sot_tui.engine.terminals.store import TerminalRecordStore
+lazy from sot_tui.engine.terminals.typist import Typist
 
 
 @dataclass(slots=True)

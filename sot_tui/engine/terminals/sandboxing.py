@@ -1,21 +1,15 @@
 """Finds where an agent in its vendor's sandbox works, and which parts of git it must be able to write."""
 
-from __future__ import annotations
-
 import os
-from typing import TYPE_CHECKING
 
 from sot_tui.agents import arguments
-from sot_tui.agents.sandboxes.interface import SandboxPlace
+from sot_tui.agents.sandboxes.interface import AgentSandbox, SandboxPlace
 from sot_tui.base import paths
 from sot_tui.git import git, side_folders, worktrees
 from sot_tui.git.outcomes.known_repositories import read_known_repositories
-
-if TYPE_CHECKING:
-    from sot_tui.agents.definition import AgentDefinition, Argv
-    from sot_tui.agents.sandboxes.interface import AgentSandbox
-    from sot_tui.engine.terminals.row import Row
-    from sot_tui.git.shell.agent_call import AgentCall
+lazy from sot_tui.agents.definition import AgentDefinition, Argv
+lazy from sot_tui.engine.terminals.row import Row
+lazy from sot_tui.git.shell.agent_call import AgentCall
 
 _OPTIONAL_FOLDERS = ("reftable", "rr-cache", "lfs")
 """A commit or a merge also writes to these, in a repository that has them."""

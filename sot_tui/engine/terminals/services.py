@@ -3,11 +3,9 @@
 They also record which conversation an agent in a container is in, to resume it. Our hooks do not run there.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from sot_tui.agents import conversations
 from sot_tui.base import paths
@@ -26,16 +24,13 @@ from sot_tui.engine.terminals.row import STARTUP_CONCURRENCY
 from sot_tui.fleet import notice_policy
 from sot_tui.fleet.reading import scan
 from sot_tui.fleet.values.fleet import Fleet
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.engine.mail.waking import WakeService
-    from sot_tui.engine.terminals.row_evidence import TerminalStateTracker
-    from sot_tui.engine.terminals.row_manager import RowManager
-    from sot_tui.fleet.values.terminals import RowSnapshot
-
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.engine.mail.waking import WakeService
+lazy from sot_tui.engine.terminals import dialog_facts
+lazy from sot_tui.engine.terminals.environment import agent_environment
+lazy from sot_tui.engine.terminals.row_evidence import TerminalStateTracker
+lazy from sot_tui.engine.terminals.row_manager import RowManager
+lazy from sot_tui.fleet.values.terminals import RowSnapshot
 
 WAKE_THREADS = 4
 """Threads that count unread mail for the wake, so that a busy inbox delays no other row."""
@@ -111,10 +106,6 @@ class TerminalServices:
         if not self._core.fleet.host:
             raise UnreadableError("this machine has no host name, so it cannot run agents; set SOT_SELF_HOST")
         await self._scanner.wait_briefly_for_first_scan()
-        from sot_tui.engine.terminals.environment import agent_environment  # noqa: PLC0415  (as below)
-        from sot_tui.engine.terminals.row_evidence import TerminalStateTracker  # noqa: PLC0415  (as below)
-        from sot_tui.engine.terminals.row_manager import RowManager  # noqa: PLC0415  (not needed to draw the first list)
-
         rows = RowManager(
             self._home,
             self._environ,
@@ -186,8 +177,6 @@ class TerminalServices:
     async def wake_agents_with_mail(self, mark_healthy: Callable[[], None]) -> None:
         """Wake the agents that have unread mail, and record why any could not be woken (WAK-01)."""
         rows = await self.wait_for_rows()
-        from sot_tui.engine.mail.waking import WakeService  # noqa: PLC0415  (not needed to draw the first list)
-
         self.wakes = WakeService(
             self._home,
             self._environ,
@@ -210,8 +199,6 @@ class TerminalServices:
     async def record_open_dialogs_in_registry(self, mark_healthy: Callable[[], None]) -> None:
         """Record in the registry when a dialog opens or closes, for agents whose hooks do not report that."""
         await self.loaded.wait()
-        from sot_tui.engine.terminals import dialog_facts  # noqa: PLC0415  (as above)
-
         await dialog_facts.record_dialog_changes_forever(self._core, mark_healthy)
 
     async def track_container_conversations(self, mark_healthy: Callable[[], None]) -> None:

@@ -4,25 +4,18 @@ Each further terminal gets a number, as in the label `shop~2` and the address `s
 they last through restarts and the end of the others. These functions read the disk, so call them in a thread.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from sot_tui.agents import conversations
 from sot_tui.base import paths
 from sot_tui.comm import names
 from sot_tui.engine.terminals.row import FINAL_PHASES, Row
 from sot_tui.git import worktrees
-from sot_tui.identity.handle_owners import is_inbox_non_empty
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping, Sequence
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.comm.registry import Registry
-    from sot_tui.identity.handle_owners import AddressOwnerLookup
+from sot_tui.identity.handle_owners import AddressOwnerLookup, is_inbox_non_empty
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.registry import Registry
 
 _MAX_NUMBER = 9999
 

@@ -4,11 +4,9 @@ All checks run before anything changes, so a refusal leaves no file, folder or p
 call them in a thread.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from sot_tui.agents import arguments, catalog
 from sot_tui.agents.installed import AgentUnavailable
@@ -20,12 +18,8 @@ from sot_tui.engine.terminals.environment import agent_accounts, agent_environme
 from sot_tui.engine.terminals.row import NewTerminalSpec, Row, TerminalPhase, TerminalRequestRefused
 from sot_tui.identity.rows import SIDE_SHELL_SUFFIX
 from sot_tui.spawn import spawning
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping, Sequence
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.engine.terminals.environment.agent_shell import AgentShell
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.engine.terminals.environment.agent_shell import AgentShell
 
 _SLUG_IN_ID = 40
 """Maximum characters of the slug in a row id. The number after them makes the id unique."""

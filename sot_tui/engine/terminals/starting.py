@@ -1,9 +1,7 @@
 """Starts an agent in a new terminal, in a folder that exists."""
 
-from __future__ import annotations
-
+from collections.abc import Iterable, Mapping
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import SotError
 from sot_tui.base.paths import split_worktree_path
@@ -16,12 +14,8 @@ from sot_tui.engine.client import (
 from sot_tui.engine.terminals import new_row, sharing
 from sot_tui.engine.terminals.row import TerminalRequestRefused
 from sot_tui.spawn import spawning, start_defaults
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
-
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.engine.terminals.row_manager import RowManager
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.engine.terminals.row_manager import RowManager
 
 
 async def start_terminal(

@@ -5,23 +5,18 @@ file is reported and never overwritten, and its terminal does not run. The files
 only once, at startup.
 """
 
-from __future__ import annotations
-
 import json
 import os
+from collections.abc import Mapping
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from sot_tui.agents import catalog
 from sot_tui.base import config, json_file, paths, text_encoding
 from sot_tui.comm import names
 from sot_tui.engine.terminals.row import Row
 from sot_tui.fleet.reading.stored_terminals import read_stored_terminal_ids
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 FILE_LIMIT = 1 << 18
 """Maximum bytes read from a row file. A real one has a few hundred."""

@@ -5,17 +5,12 @@ process imports this module, which therefore avoids third-party packages and dat
 it too, so it must not import the terminal emulator.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from typing import NamedTuple
 
 from sot_tui.agents.terminal_status import NO_TERMINAL_STATUS, TerminalStatus
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.wake.intake import TAKEN_IN, InputIntake
-
-if TYPE_CHECKING:
-    from sot_tui.wake.cells import Cell
-    from sot_tui.wake.terminal import ScreenSnapshot
+lazy from sot_tui.wake.cells import Cell
+lazy from sot_tui.wake.terminal import ScreenSnapshot
 
 
 class KeyPress(NamedTuple):

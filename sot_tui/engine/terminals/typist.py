@@ -7,21 +7,16 @@ has changed or the user has pressed a key since.
 The user's keys and interrupts go past the typist, and never wait for it. Nothing is ever deleted from an input box.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import AsyncIterator
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, NamedTuple, Protocol
+from typing import NamedTuple, Protocol
 
 from sot_tui.engine.terminals.capsule.input_echo import DRAW_SECS, KEY_SECS
 from sot_tui.engine.terminals.capsule.write_results import WriteRefused, WriteResult, Written
 from sot_tui.engine.terminals.row import TerminalRequestRefused
 from sot_tui.wake.intake import NOT_READING, NOT_SHOWN
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator
-
-    from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
+lazy from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
 
 POLL_SECS = 0.05
 MAX_WAIT_SECS = 90.0

@@ -7,21 +7,15 @@
 Tracking begins with the first listener or question.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager
-from typing import TYPE_CHECKING
 
 from sot_tui.engine.service_supervisor import wait_for_next_poll
 from sot_tui.fleet.turns.events import Turn, TurnEvent, TurnTracker
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Collection, Iterator
-
-    from sot_tui.base.clock import Clock
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.base.clock import Clock
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 PAUSE_SECS = 0.05
 """The pause after each comparison, so that a burst of changes is handled once."""

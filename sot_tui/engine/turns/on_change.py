@@ -4,15 +4,13 @@ Details of a change are untrusted, so they are passed in the environment and nev
 retried, and are killed at their timeout or when the engine stops.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess
 import threading
+from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING
 
 from sot_tui.base import paths
 from sot_tui.base.clock import format_timestamp
@@ -29,11 +27,7 @@ from sot_tui.fleet.status.display import build_display_status
 from sot_tui.fleet.terminals import get_terminal_program_name
 from sot_tui.fleet.turns.events import Turn, TurnEvent
 from sot_tui.fleet.user_marks import UserMarks, UserPreferencesFile
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.engine.core import EngineCore
+lazy from sot_tui.engine.core import EngineCore
 
 MAX_CONCURRENT = 4
 MAX_WAITING = 200

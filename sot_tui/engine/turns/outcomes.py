@@ -1,15 +1,8 @@
 """Gives an outcome to each turn of a defined agent, whose log we cannot read."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
-from sot_tui.agents.report import DONE, ERROR, IDLE, NO_REPORT, REPORT, SETTING_UP, WORKING
+from sot_tui.agents.report import DONE, ERROR, IDLE, NO_REPORT, REPORT, SETTING_UP, WORKING, StatusReport
 from sot_tui.agents.transcripts.summaries import endings
 from sot_tui.base.clock import is_within
-
-if TYPE_CHECKING:
-    from sot_tui.agents.report import StatusReport
 
 DRAW_SECS = 0.5
 """How long an agent is given to draw an error, after its title has said that it is idle."""

@@ -1,9 +1,7 @@
 """Records each agent's last turn in `Fleet.turns`, and gives it the next number once it is over."""
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING
+from collections.abc import Callable
 
 from sot_tui.base.errors import UnreadableError
 from sot_tui.engine.comm.home_scan import MessageFolderScanner
@@ -17,14 +15,10 @@ from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.turns.last_turn import get_turn
 from sot_tui.fleet.turns.turn_file import NumberedTurns, read_turns, write_turns
 from sot_tui.fleet.turns.values import NO_TURN, TurnState
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.agents.sessions.turn_mark import TurnMark
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.agents.sessions.turn_mark import TurnMark
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 _SERVICE = "turn numbers"
 _SAVE_PAUSE_SECS = 0.2

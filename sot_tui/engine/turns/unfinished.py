@@ -3,11 +3,10 @@
 After a reboot or a kill, both would otherwise read as idle.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Collection, Mapping
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from sot_tui.agents.report import DONE, ERROR, IDLE, REPORT, SETTING_UP, WORKING, StatusReport
 from sot_tui.base import paths
@@ -16,12 +15,8 @@ from sot_tui.base.json_values import decode_stored, encode_value
 from sot_tui.engine.terminals.capsule.run_folder import CLEAN_EXIT
 from sot_tui.engine.terminals.row import FINAL_PHASES, Row, TerminalPhase
 from sot_tui.fleet.terminals import ENDED_BY_USER
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Mapping
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.engine.executors import ThreadRunner
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.engine.executors import ThreadRunner
 
 _EXIT_COMMAND_SECS = 3.0
 """How long an agent may take to quit after a command such as `/exit`."""

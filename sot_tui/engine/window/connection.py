@@ -5,13 +5,12 @@ The engine thread has its own event loop. It runs either the engine itself or th
 results and fleets. Use an `EngineConnection` from the UI loop only.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import threading
+from collections.abc import Callable, Coroutine, Mapping
 from contextlib import closing, suppress
-from typing import TYPE_CHECKING, NoReturn, Self
+from typing import NoReturn, Self
 
 from sot_tui.base import about, config, start_lock
 from sot_tui.base.errors import RefusedError
@@ -20,14 +19,15 @@ from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.steady_loop import SteadyEventLoop
 from sot_tui.fleet import from_registry
 from sot_tui.fleet.values.fleet import Fleet
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine, Mapping
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.engine.client import Command, TerminalUnavailable, TerminalViewer
-    from sot_tui.engine.window.host_or_client import EngineProvider, Transport
-
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.engine.client import Command, TerminalUnavailable, TerminalViewer
+lazy from sot_tui.engine.daemon import build_switch, installed_build, restart
+lazy from sot_tui.engine.service import Engine
+lazy from sot_tui.engine.terminals.open_terminal import open_terminal_viewer
+lazy from sot_tui.engine.window.host_or_client import EngineProvider, Transport
+lazy from sot_tui.engine.window.socket_client import EngineSocketClient
+lazy from sot_tui.fleet.reading import scan
+lazy from sot_tui.identity import user_check
 
 CLOSE_SECS = 25.0
 """How long a closing dashboard waits for its engine. The bounded steps of a normal stop add up to less."""
@@ -42,8 +42,6 @@ _START_LOCK_VARIABLE = "SOT_TUI_START_LOCK"
 
 def take_over_from_previous_build() -> None:
     """In a dashboard that has restarted, adopt what the process still has. Call it before starting any program."""
-    from sot_tui.engine.daemon import installed_build  # noqa: PLC0415  (not needed for an ordinary first frame)
-
     installed_build.reap_inherited_children()
     with suppress(KeyError, ValueError, OSError):
         descriptor = int(os.environ.pop(_START_LOCK_VARIABLE))
@@ -136,8 +134,6 @@ class EngineConnection:
         """Add the agents that run outside sot-tui to the list shown during startup. Return whether any were found."""
 
         def read_sessions() -> Fleet | None:
-            from sot_tui.fleet.reading import scan  # noqa: PLC0415  (slow: after the registered agents are drawn)
-
             return scan.add_external_agents_to_startup_snapshot(self._home, self._environ, self._preview)
 
         if self._readonly:
@@ -191,9 +187,6 @@ class EngineConnection:
 
     async def wait_for_new_build(self, can_close: Callable[[], bool]) -> None:
         """Return once a new build is installed, the engine lets this dashboard move to it, and `can_close()`."""
-        from sot_tui.engine.daemon import build_switch, installed_build  # noqa: PLC0415  (loaded with the engine)
-        from sot_tui.engine.service import Engine  # noqa: PLC0415  (as above)
-
         rule = build_switch.SwitchRule(self._home.clock)
 
         def can_restart() -> bool:
@@ -208,14 +201,10 @@ class EngineConnection:
 
     def _is_window_of_engine_that_moves_first(self, transport: Transport) -> bool:
         """A window that moved before its engine would be read-only until that follows, which can take minutes."""
-        from sot_tui.engine.window.socket_client import EngineSocketClient  # noqa: PLC0415  (loaded with the engine)
-
         return isinstance(transport, EngineSocketClient) and transport.engine_installation == about.INSTALLATION
 
     def exec_new_build(self, variables: Mapping[str, str]) -> NoReturn:
         """After `close`, replace this process with the installed build, adding to its environment. Raises OSError."""
-        from sot_tui.engine.daemon import installed_build  # noqa: PLC0415  (loaded with the engine)
-
         environ = {**self._environ, **variables}
         if self._start_lock is not None:
             os.set_inheritable(self._start_lock, True)
@@ -255,8 +244,6 @@ class EngineConnection:
     async def open_viewer(self, row: str) -> TerminalViewer | TerminalUnavailable:
         """Open a live view of a terminal. It talks to the terminal's own process, not to the engine."""
         await self.wait_ready()
-        from sot_tui.engine.terminals.open_terminal import open_terminal_viewer  # noqa: PLC0415  (loaded with the engine)
-
         return await open_terminal_viewer(self._home.disk, self._environ, row, self._pool.run)
 
     def _submit_to_engine_thread[T](self, work: Coroutine[object, object, T]) -> asyncio.Future[T]:
@@ -292,9 +279,6 @@ class EngineConnection:
         try:
             home = self._home
             environ = self._environ
-            from sot_tui.engine.daemon import restart  # noqa: PLC0415  (slow: after the first frame)
-            from sot_tui.engine.window.host_or_client import EngineProvider  # noqa: PLC0415  (see above)
-
             if not self._readonly:
                 self.upgrade_news = await asyncio.to_thread(restart.upgrade_daemon, home, environ)
             self._provider = EngineProvider(
@@ -354,8 +338,6 @@ class EngineConnection:
         self._held.clear()
 
     def _cancel_waiting_commands(self, for_good: bool) -> None:
-        from sot_tui.engine.window.socket_client import EngineSocketClient  # noqa: PLC0415  (loaded with the engine)
-
         if for_good:
             self._may_wait = False
         if self._is_engine_late():
@@ -373,13 +355,12 @@ class EngineConnection:
     async def _send_command[T](self, command: Command[T]) -> T:
         if refusal := await self._hold_until_engine_answers():
             return command.build_refusal(refusal)
-        if command.is_user_only():
-            from sot_tui.identity import user_check  # noqa: PLC0415  (loaded with the engine)
-
-            if reason := await asyncio.to_thread(
+        if command.is_user_only() and (
+            reason := await asyncio.to_thread(
                 user_check.explain_why_caller_is_not_user, self._home, self._environ, self._home.procs.pid()
-            ):
-                return command.build_failure(f"this dashboard cannot answer: {reason}")
+            )
+        ):
+            return command.build_failure(f"this dashboard cannot answer: {reason}")
         while not (transport := self._find_answering_transport()):
             if refusal := await self._hold_until_engine_answers():
                 return command.build_refusal(refusal)

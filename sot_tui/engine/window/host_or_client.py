@@ -9,12 +9,10 @@ engine uses another mail folder or is of another build. It then runs a read-only
 and keeps retrying. If the engine has only moved to a new build first, the dashboard waits to follow it (`outdated.py`).
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
+from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import asynccontextmanager, closing
-from typing import TYPE_CHECKING
 
 from sot_tui.base import about, processes, start_lock
 from sot_tui.client import daemon_lock, waiting
@@ -28,12 +26,8 @@ from sot_tui.engine.window.outdated import OutdatedClient
 from sot_tui.engine.window.socket_client import EngineConnectFailure, EngineSocketClient
 from sot_tui.fleet.values.engine import EngineRole
 from sot_tui.identity import ancestry
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable, Mapping
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 SETTLE_SECS = 2.0
 """How long the holder of the lock may rest without listening, before this window observes on its own."""

@@ -4,23 +4,16 @@ Two builds exchange no fleet and no commands. The exception is what the user typ
 with documented commands, sent as any script would send them.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Mapping
 
 from sot_tui.base import json_values
 from sot_tui.base.errors import SotError
 from sot_tui.client.local_engine import BRIEF_SECS, LocalEngineClient
-from sot_tui.engine.client import DeleteDraft, SaveDraft, SaveReviewComment
+from sot_tui.engine.client import Command, DeleteDraft, SaveDraft, SaveReviewComment
 from sot_tui.fleet.values.engine import ServiceFailure
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.engine.client import Command
-    from sot_tui.engine.executors import ThreadRunner
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.engine.executors import ThreadRunner
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 _TEXT_COMMANDS = (SaveDraft, DeleteDraft, SaveReviewComment)
 _RESTARTS = "this dashboard is out of date, and restarts when you pause in the list"

@@ -7,13 +7,12 @@ that was sent but not answered may have run, so it is reported and never retried
 The window and the engine must be of the same build.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from operator import attrgetter
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from sot_tui.base import about, peers
 from sot_tui.base.errors import SotError
@@ -25,14 +24,9 @@ from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
 from sot_tui.engine.window.window_client import DaemonRefusal, RequestNotSent, WindowClient
 from sot_tui.fleet.reading import fleet_deltas
 from sot_tui.fleet.values.fleet import Fleet
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.engine.client import Command
-    from sot_tui.engine.executors import ThreadRunner
-
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.engine.client import Command
+lazy from sot_tui.engine.executors import ThreadRunner
 
 LATE_SECS = 2.0
 """When an answer or a fleet is this long overdue, the window says that it waits."""

@@ -3,14 +3,13 @@
 A request that fails either was never sent (`RequestNotSent`) or may have run, so nothing here retries one (RES-05).
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import math
 from abc import ABC, abstractmethod
+from collections.abc import Callable, Mapping
 from functools import partial
-from typing import TYPE_CHECKING, Any, NamedTuple, cast
+from typing import Any, NamedTuple, cast
 
 from sot_tui.base import json_values
 from sot_tui.base.text import sanitize_line
@@ -19,12 +18,7 @@ from sot_tui.client.machines.status import MachineUnreachable
 from sot_tui.engine.service_supervisor import wait_for_any_event
 from sot_tui.fleet.reading import fleet_deltas
 from sot_tui.fleet.values.fleet import Fleet
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-
-    from sot_tui.engine.client import Command
-
+lazy from sot_tui.engine.client import Command
 
 _CHUNK = 1 << 16
 _MIN_PART_CHARS = 1 << 16

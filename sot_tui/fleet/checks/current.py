@@ -1,18 +1,12 @@
 """Decides whether a check is about an agent's latest turn. No I/O."""
 
-from __future__ import annotations
-
 from sot_tui.agents.transcripts.summaries import endings
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.turns.last_turn import get_turn
 from sot_tui.fleet.values.states import State
-from sot_tui.git.checks.check import CheckState
-
-if TYPE_CHECKING:
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values.fleet import Fleet
-    from sot_tui.git.checks.check import WorkCheck
+from sot_tui.git.checks.check import CheckState, WorkCheck
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 _UNFINISHED = frozenset({State.WORKING, State.BLOCKED, State.ERROR, State.LIMITED, State.INTERRUPTED})
 

@@ -1,8 +1,5 @@
 """What the user should know about a task before it lands. The dashboard's and the command's plans both show it."""
 
-from __future__ import annotations
-
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.checks.current import get_current_check
 from sot_tui.fleet.checks.turn_end import describe_missing_report
 from sot_tui.fleet.checks.wording import explain_check
@@ -10,10 +7,8 @@ from sot_tui.fleet.lifecycle.phases import Cause
 from sot_tui.fleet.lifecycle.status import get_task_status
 from sot_tui.fleet.status.peer_mail import describe_open_mail
 from sot_tui.git.checks.check import CheckState
-
-if TYPE_CHECKING:
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 
 def list_merge_warnings(fleet: Fleet, agent: AgentView, now: float) -> list[str]:

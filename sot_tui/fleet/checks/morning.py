@@ -1,30 +1,22 @@
 """Sums up what happened to the listed agents and the planned and merged tasks while the user was away. No I/O."""
 
-from __future__ import annotations
-
 from collections import Counter
+from collections.abc import Iterable, Mapping, Sequence
 from enum import Enum
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.checks.current import get_current_check
 from sot_tui.fleet.checks.wording import explain_check
-from sot_tui.fleet.lifecycle.phases import Cause, Phase
+from sot_tui.fleet.lifecycle.phases import Cause, Phase, TaskStatus
 from sot_tui.fleet.lifecycle.status import get_task_status
-from sot_tui.fleet.merges import MergeState
+from sot_tui.fleet.merges import MergedTask, MergeState
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.usage import format_local_time
 from sot_tui.fleet.values.states import State
-from sot_tui.git.checks.check import CheckState
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping, Sequence
-
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.lifecycle.phases import TaskStatus
-    from sot_tui.fleet.merges import MergedTask
-    from sot_tui.fleet.values.attention import Absence
-    from sot_tui.fleet.values.fleet import Fleet
-    from sot_tui.git.checks.check import WorkCheck
+from sot_tui.git.checks.check import CheckState, WorkCheck
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.values.attention import Absence
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 LONG_ABSENCE_SECS = 1800.0
 _MARGIN_SECS = 1800.0

@@ -1,16 +1,11 @@
 """Reads how an agent's turn ended. No I/O."""
 
-from __future__ import annotations
-
 from sot_tui.agents.transcripts.summaries import endings
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm.report_line import find_report
 from sot_tui.fleet.checks.current import get_current_check
 from sot_tui.git.checks.check import TurnEnd
-
-if TYPE_CHECKING:
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values.terminals import RowSnapshot
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.values.terminals import RowSnapshot
 
 
 def read_turn_end(agent: AgentView, earlier: TurnEnd) -> TurnEnd:

@@ -1,7 +1,5 @@
 """The words for a check, shared by the list, the commands and the pushes. No I/O."""
 
-from __future__ import annotations
-
 from sot_tui.agents.transcripts.summaries import endings
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.plurals import pluralize

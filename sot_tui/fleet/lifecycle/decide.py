@@ -7,9 +7,8 @@
 5. Accepted work can land. If it cannot, it needs the user.
 """
 
-from __future__ import annotations
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.fleet.lifecycle.phases import Cause, Phase, Step, TaskStatus
 from sot_tui.git.checks.check import CheckState, WorkCheck
 

@@ -1,12 +1,9 @@
 """Collects the facts about one task from the fleet, to which each service reports its part. No I/O."""
 
-from __future__ import annotations
-
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.sessions.session import INTERRUPTED
 from sot_tui.agents.transcripts.summaries import endings
 from sot_tui.base.clock import is_within
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.checks.current import get_check_to_show, has_ended_with_question
 from sot_tui.fleet.checks.turn_end import describe_missing_report, get_turn_end
 from sot_tui.fleet.evidence import SETTLE_SECS
@@ -21,18 +18,14 @@ from sot_tui.fleet.turns.last_turn import get_turn
 from sot_tui.fleet.turns.values import TurnState
 from sot_tui.fleet.values.prompts import CONTINUE_PROMPT
 from sot_tui.fleet.values.states import State
-from sot_tui.git.checks.check import CheckState
+from sot_tui.git.checks.check import CheckState, WorkCheck
 from sot_tui.git.decisions.decisions import Decision
-from sot_tui.git.pulls.values import MERGED
-
-if TYPE_CHECKING:
-    from sot_tui.agents.sessions.turn_mark import TurnMark
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values.fleet import Fleet
-    from sot_tui.git.checks.check import WorkCheck
-    from sot_tui.git.merges.pending.offers import Offer
-    from sot_tui.git.pulls.values import CombinedRequestPart
-    from sot_tui.git.status import GitStatus, PredictedConflict
+from sot_tui.git.pulls.values import MERGED, CombinedRequestPart
+lazy from sot_tui.agents.sessions.turn_mark import TurnMark
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.git.merges.pending.offers import Offer
+lazy from sot_tui.git.status import GitStatus, PredictedConflict
 
 _STOPS = {State.ERROR: Cause.ERROR, State.LIMITED: Cause.LIMIT, State.INTERRUPTED: Cause.CUT_OFF}
 _NO_DECISION = Decision()

@@ -1,20 +1,13 @@
 """Lets one task of a list find out whether its agent starts, before the others run into the same screen. No I/O."""
 
-from __future__ import annotations
-
+from collections.abc import Iterable
 from operator import attrgetter
 
-from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.fleet.planned.task_file import RUNNING, STARTING
+from sot_tui.fleet.planned.task_file import RUNNING, STARTING, StoredTask
 from sot_tui.fleet.roster import get_roster
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.planned.task_file import StoredTask
-    from sot_tui.fleet.planned.values import PlannedTask
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.planned.values import PlannedTask
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 _get_agent_and_list = attrgetter("agent", "project", "planned_at")
 

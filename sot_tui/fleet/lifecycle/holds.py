@@ -4,16 +4,15 @@ A cause is certain for a whole account (a usage limit, an expired login), or is 
 stopping the same way. The agents that met it report it. The tasks that it holds need nobody, and start when it ends.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
+from collections.abc import Iterable
 from functools import cache
 from operator import attrgetter
+from typing import NamedTuple
 
 from sot_tui.agents.channels.request_form import PERMISSION
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.lifecycle.first_starts import is_starting_up
-from sot_tui.fleet.lifecycle.phases import Cause, Phase
+from sot_tui.fleet.lifecycle.phases import Cause, Phase, TaskStatus
 from sot_tui.fleet.lifecycle.start import Hold
 from sot_tui.fleet.lifecycle.status import decide_agent_phase
 from sot_tui.fleet.planned import readiness
@@ -23,16 +22,11 @@ from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.stopped_agents import find_usage_plan
 from sot_tui.fleet.turns.last_turn import get_turn
 from sot_tui.fleet.usage import UsagePlan, format_local_time
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from sot_tui.agents.sessions.turn_mark import TurnMark
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.lifecycle.phases import TaskStatus
-    from sot_tui.fleet.planned.task_file import StoredTask
-    from sot_tui.fleet.planned.values import PlannedTask
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.agents.sessions.turn_mark import TurnMark
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.planned.task_file import StoredTask
+lazy from sot_tui.fleet.planned.values import PlannedTask
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 IN_A_ROW = 4
 """A cause holds the list once this many tasks have stopped for it, and none has finished since."""

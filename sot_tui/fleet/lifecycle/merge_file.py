@@ -1,19 +1,13 @@
 """Reads the merge queue's entries in `tui/merges.json`, which only the engine writes."""
 
-from __future__ import annotations
-
 import json
+from collections.abc import Mapping
+from typing import Any
 
 from sot_tui.base import json_values, paths
 from sot_tui.base.json_file import JsonFile
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.merges import MergeQueueEntry
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-    from typing import Any
-
-    from sot_tui.base.disk import Disk
+lazy from sot_tui.base.disk import Disk
 
 _MAX_FILE_BYTES = 1 << 26
 

@@ -1,10 +1,7 @@
 """The phases of a task, the causes that put it there, and the steps that take it further."""
 
-from __future__ import annotations
-
 from enum import Enum, auto
-
-from sot_tui.base.light_typing import NamedTuple
+from typing import NamedTuple
 
 UNKNOWN_PHASE = "unknown, since no background service answers"
 

@@ -1,12 +1,9 @@
 """What the engine stores about a task for its life cycle, as the fleet carries it."""
 
-from __future__ import annotations
+from typing import NamedTuple
 
 from sot_tui.base.json_values import json_keys, none_as_zero
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from sot_tui.fleet.planned.values import PlannedTask
+lazy from sot_tui.fleet.planned.values import PlannedTask
 
 
 def identify_list(task: PlannedTask) -> str:

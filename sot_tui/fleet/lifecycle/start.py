@@ -3,15 +3,10 @@
 A "place" is one of the `max_working` slots for agents that work at the same time.
 """
 
-from __future__ import annotations
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.fleet.planned.conditions import IN_TURN
-from sot_tui.fleet.planned.values import FIRST_START_NOTE, STARTING_NOTE
-
-if TYPE_CHECKING:
-    from sot_tui.fleet.planned.conditions import ConditionVerdict
-    from sot_tui.fleet.planned.values import PlannedTask
+from sot_tui.fleet.planned.conditions import IN_TURN, ConditionVerdict
+from sot_tui.fleet.planned.values import FIRST_START_NOTE, STARTING_NOTE, PlannedTask
 
 
 class Hold(NamedTuple):

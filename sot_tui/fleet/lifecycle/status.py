@@ -1,9 +1,8 @@
 """Gives the phase of any listed agent's task. Lists, commands, followers, pushes and services all read it here."""
 
-from __future__ import annotations
+from collections.abc import Iterator
 
 from sot_tui.base.clock import is_within
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet import notice_policy
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.checks.current import get_current_check
@@ -11,20 +10,14 @@ from sot_tui.fleet.lifecycle import waits
 from sot_tui.fleet.lifecycle.decide import decide_phase
 from sot_tui.fleet.lifecycle.facts import collect_facts, find_offer, is_landing_from_shell
 from sot_tui.fleet.lifecycle.first_starts import awaits_first_prompt
-from sot_tui.fleet.lifecycle.phases import Cause, Phase
+from sot_tui.fleet.lifecycle.phases import Cause, Phase, TaskStatus
 from sot_tui.fleet.lifecycle.records import identify_list
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.unmerged import find_unmerged_work
 from sot_tui.fleet.values.states import State
-from sot_tui.git.checks.check import CheckState
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.lifecycle.phases import TaskStatus
-    from sot_tui.fleet.values.fleet import Fleet
-    from sot_tui.git.checks.check import WorkCheck
+from sot_tui.git.checks.check import CheckState, WorkCheck
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 QUIET_SECS = 15.0
 """How long a list must have stood still before its waits are dead ends. It bridges the gap between two steps."""

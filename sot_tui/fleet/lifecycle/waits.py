@@ -5,11 +5,8 @@ move. One that was declared in free words names nothing that we could follow, so
 `status.py` decides both.
 """
 
-from __future__ import annotations
-
 from sot_tui.agents.sessions.handle_links import QUESTION_CHARS
 from sot_tui.base.clock import is_within, parse_timestamp
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm.report_line import find_report
 from sot_tui.fleet import notice_policy
 from sot_tui.fleet.lifecycle.decide import Finding
@@ -17,12 +14,9 @@ from sot_tui.fleet.lifecycle.phases import Cause
 from sot_tui.fleet.status.peer_mail import group_questions_by_asker
 from sot_tui.fleet.turns.last_turn import get_turn
 from sot_tui.fleet.usage import format_local_time
-from sot_tui.fleet.values.mail import MAIL_SECS
-
-if TYPE_CHECKING:
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values.fleet import Fleet
-    from sot_tui.fleet.values.mail import PeerQuestion
+from sot_tui.fleet.values.mail import MAIL_SECS, PeerQuestion
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 WAKE_UP_SECS = 120.0
 """How late an agent's own timer may fire."""

@@ -1,17 +1,13 @@
 """The agents that a plan uses, and how it describes them. No I/O."""
 
-from __future__ import annotations
+from collections.abc import Sequence
+from typing import NamedTuple
 
 from sot_tui.agents import arguments, catalog
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.permission_modes import EDITS_AND_CHECK, SANDBOX, USUAL
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.agents.definition import AgentDefinition
-    from sot_tui.fleet.planned.values import PlannedTask
+lazy from sot_tui.agents.definition import AgentDefinition
+lazy from sot_tui.fleet.planned.values import PlannedTask
 
 _MEANINGS = {
     SANDBOX: "it never asks. Its commands and the check are offline, and write only to the task's own files",

@@ -1,12 +1,7 @@
 """The subject that a planned task suggests for its commits. No I/O."""
 
-from __future__ import annotations
-
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.task_text import make_commit_subject
-
-if TYPE_CHECKING:
-    from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.agent_view import AgentView
 
 
 def make_task_subject(agent: AgentView) -> str:

@@ -3,13 +3,11 @@
 The sender parses the text, so that a time is in the user's zone. The engine then looks up the agent that it names.
 """
 
-from __future__ import annotations
-
 import re
 import time
+from typing import NamedTuple
 
 from sot_tui.base.errors import UsageError
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.base.text import sanitize_line
 
 IN_TURN = "turn"

@@ -1,21 +1,13 @@
 """Reads from a task's phase whether the tasks and prompts that follow it can start. No I/O."""
 
-from __future__ import annotations
-
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.checks.current import get_current_check
-from sot_tui.fleet.lifecycle.phases import RESULT_PROBLEMS, Cause, Phase
+from sot_tui.fleet.lifecycle.phases import RESULT_PROBLEMS, Cause, Phase, TaskStatus
 from sot_tui.fleet.lifecycle.status import decide_agent_phase
-from sot_tui.fleet.planned.conditions import AFTER, NEXT_TURN, ConditionVerdict
+from sot_tui.fleet.planned.conditions import AFTER, NEXT_TURN, ConditionVerdict, StartCondition
 from sot_tui.fleet.status.attention import get_attention_item_ignoring_snooze
-from sot_tui.git.checks.check import CheckState
-
-if TYPE_CHECKING:
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.lifecycle.phases import TaskStatus
-    from sot_tui.fleet.planned.conditions import StartCondition
-    from sot_tui.fleet.values.fleet import Fleet
-    from sot_tui.git.checks.check import WorkCheck
+from sot_tui.git.checks.check import CheckState, WorkCheck
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 _WAIT = ConditionVerdict()
 

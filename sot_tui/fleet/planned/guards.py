@@ -3,17 +3,13 @@
 The engine that stores a plan compares its agents. For a server, home also compares the project's copy. No I/O.
 """
 
-from __future__ import annotations
+from collections.abc import Iterator
+from typing import NamedTuple
 
 from sot_tui.agents.permission_modes import SANDBOX
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.planned.warnings import guards as warnings
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from sot_tui.fleet.planned.agents import TaskAgent
-    from sot_tui.fleet.planned.warnings.values import PlanWarning
+lazy from sot_tui.fleet.planned.agents import TaskAgent
+lazy from sot_tui.fleet.planned.warnings.values import PlanWarning
 
 
 class ProjectGuards(NamedTuple):

@@ -1,17 +1,12 @@
 """Compares the permissions that agents wait for, so that one question is not asked six times."""
 
-from __future__ import annotations
-
 import os
 
 from sot_tui.agents.channels.request_form import PERMISSION
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.roster import get_roster
-
-if TYPE_CHECKING:
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values.fleet import Fleet
-    from sot_tui.fleet.values.requests import PendingAgentRequest
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.fleet.values.requests import PendingAgentRequest
 
 _SHOWN_CHARS = 100
 

@@ -1,18 +1,13 @@
 """The agents' proposals on disk: `tui/proposals.json`. An agent's command adds one, and the engine does the rest."""
 
-from __future__ import annotations
+from collections.abc import Callable, Iterable, Mapping
 
 from sot_tui.base import paths
 from sot_tui.base.errors import UnreadableError, describe_error
 from sot_tui.base.json_file import JsonFile, stored_as
 from sot_tui.base.json_values import encode_value
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.planned.proposals import Proposal
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Mapping
-
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 
 def _open_file(home: CommHome, environ: Mapping[str, str]) -> JsonFile:

@@ -3,20 +3,15 @@
 The message comes from sot-tui itself, so a task's answer is marked as a quotation, and stays on one line.
 """
 
-from __future__ import annotations
-
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.fleet import labels
 from sot_tui.fleet.checks.turn_end import get_turn_end
 from sot_tui.fleet.lifecycle.phases import Cause
 from sot_tui.fleet.lifecycle.status import can_move, decide_agent_phase
 from sot_tui.fleet.roster import get_roster
-
-if TYPE_CHECKING:
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.planned.proposals import Proposal, ProposedTask
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.planned.proposals import Proposal, ProposedTask
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 _PAUSES = frozenset({Cause.DIALOG, Cause.LIMIT})
 """These need the user, but the task has more to come."""

@@ -1,10 +1,9 @@
 """A list of tasks or a review that an agent has proposed. It has no effect until the user agrees. No I/O."""
 
-from __future__ import annotations
+from typing import NamedTuple
 
 from sot_tui.agents import catalog
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.base.text import is_spelling_joiner
 
 MAX_CHARS = 20_000

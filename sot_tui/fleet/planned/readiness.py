@@ -3,12 +3,9 @@
 A "place" is one of the `max_working` slots for agents that work at the same time.
 """
 
-from __future__ import annotations
-
 from sot_tui.agents.report import WORKING
 from sot_tui.agents.sessions.session import BY_SERVER
 from sot_tui.base.clock import is_within
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.checks.current import has_local_work
 from sot_tui.fleet.evidence import NO_REASON, SETTLE_SECS
 from sot_tui.fleet.lifecycle.facts import find_activity
@@ -17,15 +14,12 @@ from sot_tui.fleet.lifecycle.status import decide_agent_phase
 from sot_tui.fleet.planned.conditions import IN_TURN
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.stopped_agents import group_usage_limited_agents_by_plan
-from sot_tui.fleet.usage import find_highest_usage_window_per_plan
+from sot_tui.fleet.usage import UsagePlan, find_highest_usage_window_per_plan
 from sot_tui.fleet.values.requests import NON_BLOCKING
 from sot_tui.fleet.values.states import State
 from sot_tui.git.checks.check import CheckState
-
-if TYPE_CHECKING:
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.usage import UsagePlan
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 UNKNOWN_RESET = float("inf")
 _APPROVAL_SECS = 10.0

@@ -1,18 +1,13 @@
 """Which tasks wait for a place to read their mail. They compete for places with the tasks that have not started."""
 
-from __future__ import annotations
-
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.lifecycle.phases import Cause
 from sot_tui.fleet.lifecycle.status import get_task_status
 from sot_tui.fleet.lifecycle.waits import NO_PLACE
 from sot_tui.fleet.planned import readiness
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.stopped_agents import find_usage_plan
-
-if TYPE_CHECKING:
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 
 def list_tasks_to_resume(fleet: Fleet, now: float) -> list[AgentView]:

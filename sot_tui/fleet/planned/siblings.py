@@ -1,17 +1,13 @@
 """Finds the planned task that runs in a terminal, and the other tasks of its list. It needs no engine."""
 
-from __future__ import annotations
+from collections.abc import Mapping
+from typing import NamedTuple
 
 from sot_tui.base.errors import UnreadableError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.planned import task_file
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.fleet.planned.task_file import StoredTask, TaskFileContents
-    from sot_tui.fleet.planned.values import PlannedTask
+from sot_tui.fleet.planned.task_file import StoredTask, TaskFileContents
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.fleet.planned.values import PlannedTask
 
 
 class TaskInList(NamedTuple):

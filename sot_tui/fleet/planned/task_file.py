@@ -1,24 +1,19 @@
 """The planned tasks on disk: `tui/tasks.json`. The engine writes it; commands only read it."""
 
-from __future__ import annotations
-
+from collections.abc import Mapping
 from functools import partial
+from typing import NamedTuple
 
-from sot_tui.agents.sessions.turn_mark import TurnMark  # noqa: TC001  (decoding uses it)
+from sot_tui.agents.sessions.turn_mark import TurnMark
 from sot_tui.base import paths
 from sot_tui.base.json_file import JsonFile
 from sot_tui.base.json_values import decode_stored, encode_value, json_keys, none_as_zero
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.lifecycle.records import StartedTask, identify_list
 from sot_tui.fleet.planned.agents import TaskAgent
 from sot_tui.fleet.planned.conditions import ConditionVerdict
-from sot_tui.fleet.planned.values import PlannedTask  # noqa: TC001  (decoding uses it)
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.comm.home import CommHome
+from sot_tui.fleet.planned.values import PlannedTask
+lazy from sot_tui.comm.home import CommHome
 
 WAITING = "waiting"
 STARTING = "starting"

@@ -1,17 +1,12 @@
 """Finds the folders of all tasks, so that a landing never merges a follower into one of them unasked."""
 
-from __future__ import annotations
+from collections.abc import Mapping
 
 from sot_tui.base.errors import UnreadableError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.planned.task_file import read_task_file
 from sot_tui.fleet.queries.branch_titles import collect_task_titles_by_folder
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 
 def read_task_folders(home: CommHome, environ: Mapping[str, str], fleet: Fleet) -> dict[str, str] | None:

@@ -1,16 +1,12 @@
 """A list of tasks, the user's choices about how to read it, and the lines of its plan. The engine reads it. No I/O."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
+from collections.abc import Iterable
+from typing import NamedTuple
 
 from sot_tui.agents.prompts.syntax import begins_with_literal_slash
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import short_hash
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
 
 RUNS = SIDE_BY_SIDE, IN_ORDER, PHASES = "side-by-side", "in-order", "phases"
 NESTINGS = DETAILS, FOLLOWERS = "details", "followers"

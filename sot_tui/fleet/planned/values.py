@@ -1,20 +1,16 @@
 """A planned task, and what its line in the list says. No I/O."""
 
-from __future__ import annotations
-
 import os
+from collections.abc import Sequence
+from typing import NamedTuple
 
 from sot_tui.base.clock import format_duration
 from sot_tui.base.errors import RefusedError, UsageError
 from sot_tui.base.json_values import json_keys, none_as_zero
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.program import shell_quote
 from sot_tui.base.user_input import parse_seconds
 from sot_tui.fleet.planned.conditions import NOW, StartCondition, format_condition
 from sot_tui.git.checks.check import MAX_TRIES
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
 
 PROMPT_CHARS = 100_000
 """The longest prompt or task that is accepted."""

@@ -1,15 +1,10 @@
 """Selects the accepted tasks that `M` and `sot-tui merge --accepted` land. No I/O."""
 
-from __future__ import annotations
+from collections.abc import Callable, Iterable
 
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.lifecycle.phases import Phase
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
-
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.git.status import GitStatus
+lazy from sot_tui.fleet.overview import AgentListEntry
+lazy from sot_tui.git.status import GitStatus
 
 
 def select_accepted_work(

@@ -1,17 +1,12 @@
 """Finds a listed agent's conversation log, also after the agent has ended."""
 
-from __future__ import annotations
+from collections.abc import Mapping
 
 from sot_tui.agents import catalog, conversations
 from sot_tui.agents.transcripts.reading import logs
 from sot_tui.base import paths
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.fleet.agent_view import AgentView
 
 
 def find_transcript(home: CommHome, environ: Mapping[str, str], agent: AgentView) -> tuple[str, str, str]:

@@ -1,20 +1,16 @@
 """Finds the agent that a name on the command line stands for. No I/O."""
 
-from __future__ import annotations
+from collections.abc import Callable, Mapping
+lazy from difflib import get_close_matches
 
 from sot_tui.base import user_input
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet import labels
 from sot_tui.fleet.roster import get_roster
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.planned.values import PlannedTask
-    from sot_tui.fleet.user_marks import UserMarks
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.planned.values import PlannedTask
+lazy from sot_tui.fleet.user_marks import UserMarks
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 
 class UnknownAgentError(RefusedError):
@@ -48,8 +44,6 @@ def resolve_agent_or_task(fleet: Fleet, marks: UserMarks, query: str, *, first: 
         raise RefusedError(f"several agents are called {name}; give one of these names: {listed}")
     if matches:
         return matches[0]
-    from difflib import get_close_matches  # noqa: PLC0415  (only needed after a typo)
-
     known = [*fleet.registry_entries, *labels.get_display_names_by_key(fleet).values()]
     similar = get_close_matches(name, known, n=1)
     hint = f", perhaps @{similar[0]} is meant" if similar else " (`sot-tui list` shows them)"

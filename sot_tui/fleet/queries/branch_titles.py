@@ -1,21 +1,16 @@
 """Rewrites what git's side says about branches, so that each task is called by its title. No I/O."""
 
-from __future__ import annotations
-
 import re
+from collections.abc import Iterable, Mapping
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.paths import WORKTREE_BRANCH_PREFIX
 from sot_tui.fleet import labels
 from sot_tui.fleet.overview import quote_title
 from sot_tui.fleet.roster import get_roster
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
-
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.merges import MergeQueueEntry
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.merges import MergeQueueEntry
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 # A name without a slash could be an ordinary word. After "Branch" or "on", the text is about the branch itself.
 _BRANCH = re.compile(r"(?<![^\s(])(?<!Branch )(?<! on )[^\s/]+/[^\s,;:()]*[^\s,;:().?]")

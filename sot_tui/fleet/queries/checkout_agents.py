@@ -1,14 +1,9 @@
 """Finds the agents whose changes are one piece of work, because they share a checkout. No I/O."""
 
-from __future__ import annotations
-
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.terminals import classify_terminal_program
-
-if TYPE_CHECKING:
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 
 def list_agents_in_checkout(fleet: Fleet, top: str) -> list[AgentView]:

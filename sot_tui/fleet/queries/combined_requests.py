@@ -1,18 +1,13 @@
 """Which tasks are in the same combined pull request. No I/O."""
 
-from __future__ import annotations
+from collections.abc import Sequence
 
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.lifecycle.phases import Phase
 from sot_tui.fleet.lifecycle.status import decide_agent_phase
 from sot_tui.fleet.queries.branch_titles import list_tasks_below
 from sot_tui.fleet.roster import get_roster
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 
 def list_tasks_of_update(fleet: Fleet, chosen: Sequence[AgentView], now: float) -> list[AgentView]:

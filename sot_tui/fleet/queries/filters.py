@@ -1,20 +1,16 @@
 """Parses the user's filter text and applies it to the agent list. No I/O."""
 
-from __future__ import annotations
+from collections.abc import Iterable
+from typing import NamedTuple
 
 from sot_tui.base import user_input
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import compose
 from sot_tui.fleet.checks.current import get_check_to_show
 from sot_tui.fleet.checks.wording import describe_check
 from sot_tui.fleet.overview import UNMERGED_SECTIONS, AgentListEntry
 from sot_tui.fleet.status.display import AgentDisplayStatus, build_display_status
 from sot_tui.fleet.status.signs import choose_sign
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 _FILTER_FIELDS = frozenset({"state", "host", "is"})
 

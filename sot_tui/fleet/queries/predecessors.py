@@ -1,10 +1,9 @@
 """Lists the tasks that another could go on from, and proposes some of them. Only the user picks. No I/O."""
 
-from __future__ import annotations
-
 import re
+from collections.abc import Iterator
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.paths import WORKTREE_BRANCH_PREFIX
 from sot_tui.fleet import labels
 from sot_tui.fleet.identity_cache import cache_last_result
@@ -13,12 +12,8 @@ from sot_tui.fleet.lifecycle.status import get_task_status
 from sot_tui.fleet.queries.branch_titles import TaskBranch, get_branch, get_title, list_tasks_below
 from sot_tui.fleet.roster import get_roster
 from sot_tui.git.checks.check import CheckState
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 _UNUSABLE = frozenset({Cause.MERGE, Cause.FOLLOWS_REJECTED, Cause.UNFINISHED_MERGE, Cause.NO_BRANCH, Cause.NO_FOLDER})
 

@@ -3,21 +3,18 @@
 `@operator` always means the user. Otherwise a real address wins over whatever the list calls an agent.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Mapping
 
 from sot_tui.base import config, paths, user_input
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import names
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.comm.registry import Registry
-    from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.registry import Registry
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.queries import agent_names
+lazy from sot_tui.fleet.reading.current import read_fleet
+lazy from sot_tui.fleet.user_marks import UserPreferencesFile
 
 
 def is_operator_alias(name: str) -> bool:
@@ -58,10 +55,6 @@ def _may_be_address(home: CommHome, environ: Mapping[str, str], snapshot: Regist
 
 
 def _find_listed_agent(home: CommHome, environ: Mapping[str, str], snapshot: Registry, name: str) -> AgentView | None:
-    from sot_tui.fleet.queries import agent_names  # noqa: PLC0415  (slow, and most messages name an address)
-    from sot_tui.fleet.reading.current import read_fleet  # noqa: PLC0415  (as above)
-    from sot_tui.fleet.user_marks import UserPreferencesFile  # noqa: PLC0415  (as above)
-
     fleet = read_fleet(home, environ, snapshot, is_brief=True)
     try:
         return agent_names.resolve_agent(fleet, UserPreferencesFile(home, environ).read(), name)

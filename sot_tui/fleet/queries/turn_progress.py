@@ -1,9 +1,8 @@
 """Decides whether `sot-tui wait` can stop waiting for an agent, using the same states as the dashboard. No I/O."""
 
-from __future__ import annotations
+from typing import NamedTuple
 
 from sot_tui.base.clock import is_within
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.checks.current import get_current_check
 from sot_tui.fleet.checks.wording import describe_check, describe_check_in_full
@@ -15,10 +14,8 @@ from sot_tui.fleet.turns.last_turn import get_turn, is_between_turns
 from sot_tui.fleet.values.prompts import NO_QUEUE
 from sot_tui.fleet.values.states import State
 from sot_tui.git.checks.check import CheckState
-
-if TYPE_CHECKING:
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 _STOPPED = {State.BLOCKED: "blocked", State.ERROR: "failed", State.INTERRUPTED: "failed"}
 

@@ -1,21 +1,17 @@
 """Gives a command the running engine's fleet. Only if that cannot be had does the command scan the files itself."""
 
-from __future__ import annotations
-
 import json
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.client import endpoints
 from sot_tui.comm import names
 from sot_tui.fleet.values.fleet import Fleet
 from sot_tui.fleet.values.registry import RegistryReadStatus
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.comm.registry import Registry
+lazy from sot_tui.client import client, waiting
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.registry import Registry
+lazy from sot_tui.fleet.reading import fleet_deltas, scan
 
 OP = "tui.current"
 TIMEOUT_SECS = 5.0
@@ -42,8 +38,6 @@ def read_fleet(
     else:
         if fleet and fleet.registry.status is RegistryReadStatus.PRESENT:
             return fleet
-    from sot_tui.fleet.reading import scan  # noqa: PLC0415  (slow to import, and not needed while an engine answers)
-
     return scan.scan_fleet(home, environ, registry, is_brief=is_brief, is_engine_silent=is_engine_silent)
 
 
@@ -60,9 +54,6 @@ def _fetch_fleet(
     endpoint = endpoints.find_running_engine(home, environ)
     if not endpoint:
         return None
-    from sot_tui.client import client, waiting  # noqa: PLC0415  (as above)
-    from sot_tui.fleet.reading import fleet_deltas  # noqa: PLC0415  (only needed if an engine runs)
-
     caller = client.build_client_identity(environ, names.get_configured_host_name(environ, home.procs), "", home.path)
     payload = {"changed": list(changed_folders)}
     if waits:

@@ -7,8 +7,6 @@ from the last fleet that it received, at first from an empty one. `apply_fleet_d
 A pushed delta has only the changed fields of a record, under the key `patch`.
 """
 
-from __future__ import annotations
-
 import types
 from collections.abc import Mapping
 from typing import Any

@@ -3,24 +3,20 @@
 It reads logs, and asks a program for its version only if something is wrong.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Iterable, Mapping
+from typing import NamedTuple
 
 from sot_tui.agents import catalog, custom_agents
 from sot_tui.agents.releases import versions
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.turns.last_turn import get_turn
 from sot_tui.fleet.values.terminals import FormatWarning
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
-
-    from sot_tui.agents.definition import AgentDefinition
-    from sot_tui.comm.home import CommHome
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.agents.definition import AgentDefinition
+lazy from sot_tui.agents.transcripts.reading import format_check, logs
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 LOG_DELAY_SECS = 15.0
 """How long after a turn its log may still be missing."""
@@ -80,15 +76,11 @@ def _has_unknown_log(agent: AgentView, now: float) -> bool:
     session = agent.session
     if session is None or not session.transcript:
         return False
-    from sot_tui.agents.transcripts.reading import format_check  # noqa: PLC0415  (not needed to draw the first list)
-
     return format_check.has_unknown_format(session.agent, session.transcript, is_mid_turn=agent.status(now).is_mid_turn)
 
 
 def has_unlogged_task(agent: AgentView, now: float) -> bool:
     """Return whether a running agent, whose log we should be able to read, has finished its task without one."""
-    from sot_tui.agents.transcripts.reading import logs  # noqa: PLC0415  (as above)
-
     row = agent.row
     if row is None or row.phase != "ready" or not logs.has_transcript_reader(agent.kind):
         return False

@@ -4,18 +4,17 @@ A scan marks no mail as read, takes no registry lock and writes nothing. Countin
 while reading it. The engine reads the lock and the inboxes with the same functions.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Iterator, Mapping
 from contextlib import closing, contextmanager, suppress
 from types import MappingProxyType
+from typing import Any
 
 from sot_tui.agents.sessions import handle_links
 from sot_tui.agents.sessions.discovery import SessionScanner
 from sot_tui.base import json_values, paths
 from sot_tui.base.config import Config, load_config
 from sot_tui.base.errors import SotError, UnreadableError, describe_error
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.client import endpoints
 from sot_tui.comm import inbox, lock_inspection, names
 from sot_tui.comm.lock_files import LockFileState
@@ -32,14 +31,21 @@ from sot_tui.fleet.values.registry_lock import (
     update_lock_state_from_inspection,
 )
 from sot_tui.fleet.values.terminals import RowSnapshot
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
-    from typing import Any
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.comm.registry import Registry
-    from sot_tui.fleet.queue_file import QueueFileContents
+lazy from sot_tui.client import client as wire
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.registry import Registry
+lazy from sot_tui.fleet import open_questions, opened_mail, queue_file
+lazy from sot_tui.fleet.checks.check_file import read_checks
+lazy from sot_tui.fleet.lifecycle.merge_file import read_merges
+lazy from sot_tui.fleet.planned import task_file
+lazy from sot_tui.fleet.queue_file import QueueFileContents
+lazy from sot_tui.fleet.status import peer_mail
+lazy from sot_tui.fleet.status.peer_mail import read_peer_mail
+lazy from sot_tui.fleet.turns.turn_file import read_turns
+lazy from sot_tui.git.decisions.decision_file import read_decisions
+lazy from sot_tui.git.merges.pending.offers import read_offers
+lazy from sot_tui.git.merges.pending.shell_landings import read_landing_folders
+lazy from sot_tui.git.pulls.cache import PullRequestCache
 
 COUNT_WAIT_SECS = 0.2
 """How long counting waits for an inbox that is being written. The next scan retries."""
@@ -122,8 +128,6 @@ def scan_fleet(
 
 
 def _with_pull_requests_and_held_mail(home: CommHome, environ: Mapping[str, str], fleet: Fleet) -> Fleet:
-    from sot_tui.git.pulls.cache import PullRequestCache  # noqa: PLC0415  (not needed for the first frame)
-
     pull_requests = PullRequestCache(home, environ).read().get_pull_request_status_by_folder()
     notice_failures = mail_notice_failures.read_mail_notice_failures(home, environ)
     return fleet._replace(
@@ -133,9 +137,6 @@ def _with_pull_requests_and_held_mail(home: CommHome, environ: Mapping[str, str]
 
 def _read_mail_of_all_addresses(home: CommHome, environ: Mapping[str, str], fleet: Fleet) -> dict[str, InboxSummary]:
     """Summarize each registered inbox. The user's also lists the questions that they have not answered."""
-    from sot_tui.fleet import open_questions, opened_mail  # noqa: PLC0415  (not needed for the first frame)
-    from sot_tui.fleet.status import peer_mail  # noqa: PLC0415  (as above)
-
     unopened = unopened_mail.read_unopened_messages(home, paths.tui_state_folder(environ))
     user = fleet.operator
     summaries = {}
@@ -185,8 +186,6 @@ def _join_terminals_with_files(
 
 def _with_questions_to_user(home: CommHome, fleet: Fleet) -> Fleet:
     """Add the unanswered questions in the user's inbox, because an agent that has asked one is waiting."""
-    from sot_tui.fleet import open_questions  # noqa: PLC0415  (not needed for the first frame)
-
     if fleet.operator not in fleet.registry_entries:
         return fleet
     summary = open_questions.complete_user_summary(
@@ -197,8 +196,6 @@ def _with_questions_to_user(home: CommHome, fleet: Fleet) -> Fleet:
 
 def _read_prompt_queues(home: CommHome, environ: Mapping[str, str]) -> tuple[QueueFileContents, str]:
     """Return the stored prompt queues, and an error message that is empty if they could be read."""
-    from sot_tui.fleet import queue_file  # noqa: PLC0415  (not needed for the first frame)
-
     try:
         return queue_file.read_queue_file(home, environ), ""
     except OSError as error:
@@ -217,14 +214,6 @@ def with_task_files(home: CommHome, environ: Mapping[str, str], fleet: Fleet) ->
 
     Also returns an error message for each service, which is empty if its files could be read.
     """
-    from sot_tui.fleet.checks.check_file import read_checks  # noqa: PLC0415  (not needed for the first frame)
-    from sot_tui.fleet.lifecycle.merge_file import read_merges  # noqa: PLC0415  (as above)
-    from sot_tui.fleet.planned import task_file  # noqa: PLC0415  (as above)
-    from sot_tui.fleet.turns.turn_file import read_turns  # noqa: PLC0415  (as above)
-    from sot_tui.git.decisions.decision_file import read_decisions  # noqa: PLC0415  (as above)
-    from sot_tui.git.merges.pending.offers import read_offers  # noqa: PLC0415  (as above)
-    from sot_tui.git.merges.pending.shell_landings import read_landing_folders  # noqa: PLC0415  (as above)
-
     fleet = fleet._replace(**read_turns(home.disk, environ)._asdict())
     errors = dict.fromkeys(("reviewers", "checks", "merges", "planned tasks"), "")  # in the order that they are shown
     with _noting_unreadable_file(errors, "planned tasks"):
@@ -253,8 +242,6 @@ def _noting_unreadable_file(errors: dict[str, str], service: str) -> Iterator[No
 
 def _read_mail_of_terminals(home: CommHome, fleet: Fleet) -> dict[str, InboxSummary]:
     """Read the inboxes of the agents in our terminals, because the phase of a task depends on its mail."""
-    from sot_tui.fleet.status.peer_mail import read_peer_mail  # noqa: PLC0415  (not needed for the first frame)
-
     handles = (handle for handle, entry in fleet.registry_entries.items() if entry.workspace_id in fleet.rows)
     return {
         handle: read_peer_mail(home, handle, count_unread_mail(home, handle, locked=False))
@@ -297,8 +284,6 @@ def fetch_terminals_from_daemon(
     endpoint = endpoints.find_running_engine(home, environ)
     if not endpoint:
         return ()
-    from sot_tui.client import client as wire  # noqa: PLC0415  (only needed if a daemon is running)
-
     caller = wire.build_client_identity(environ, host, "", home.path)
     # A daemon that does not know `tui.rows` still answers the protocol's own op, with fewer fields.
     for op, key, parse_row in (

@@ -1,20 +1,15 @@
 """Finds the terminals that have not been removed, also those that no engine lists."""
 
-from __future__ import annotations
-
 import os
 import re
+from collections.abc import Mapping
 from contextlib import suppress
+from typing import NamedTuple
 
 from sot_tui.agents import catalog
 from sot_tui.base import config, paths, text_encoding
 from sot_tui.base.jsonline import get_str
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.base.disk import Disk
+lazy from sot_tui.base.disk import Disk
 
 _ID_LINE = re.compile(rb"""workspace_id\s*=\s*["']([\w.-]+)""")
 _MAX_FILE_BYTES = 1 << 18

@@ -3,16 +3,15 @@
 No I/O: the current time is an argument.
 """
 
-from __future__ import annotations
-
+from collections.abc import Mapping
 from enum import Enum
 from types import MappingProxyType
+from typing import NamedTuple
 
 from sot_tui.base.clock import parse_timestamp
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.checks.current import has_ended_with_question
 from sot_tui.fleet.evidence import NONE, REGISTRY, derive_lasting_state
-from sot_tui.fleet.lifecycle.phases import Cause, Phase
+from sot_tui.fleet.lifecycle.phases import Cause, Phase, TaskStatus
 from sot_tui.fleet.lifecycle.status import get_task_status
 from sot_tui.fleet.notice_policy import find_stalled_mail
 from sot_tui.fleet.roster import get_roster
@@ -21,15 +20,9 @@ from sot_tui.fleet.values.attention import AgentStateWhenSnoozed
 from sot_tui.fleet.values.registry_lock import RegistryLockPhase
 from sot_tui.fleet.values.requests import NON_BLOCKING
 from sot_tui.fleet.values.states import BETWEEN_TURNS, State
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.lifecycle.phases import TaskStatus
-    from sot_tui.fleet.planned.proposals import Proposal
-    from sot_tui.fleet.values.fleet import Fleet
-
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.planned.proposals import Proposal
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 _STOPPED = frozenset({State.BLOCKED, State.ERROR, State.INTERRUPTED})
 _ORDER = "BLOCKED ERROR LIMITED INTERRUPTED WORKING WAITING DONE IDLE SHELL SILENT YOU ELSEWHERE ENDED STALE"

@@ -1,9 +1,8 @@
 """Builds the state, summary and age that are displayed for an agent. No I/O: the current time is an argument."""
 
-from __future__ import annotations
+from typing import NamedTuple
 
 from sot_tui.base.clock import format_age, parse_timestamp
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.lifecycle.phases import Cause
 from sot_tui.fleet.lifecycle.status import get_task_status
 from sot_tui.fleet.notice_policy import find_stalled_mail
@@ -18,10 +17,8 @@ from sot_tui.fleet.usage import format_local_time, format_usage_limit_summary
 from sot_tui.fleet.values.states import BETWEEN_TURNS, State
 from sot_tui.git.pulls import status_text
 from sot_tui.git.pulls.values import MERGED
-
-if TYPE_CHECKING:
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 _UNSEEN_CAUSES = frozenset({Cause.WAKE_UP, Cause.DEAD_END, Cause.NO_TURN, Cause.REJECTED})
 """The causes that an agent's state does not reveal, so that the summary must name them."""

@@ -1,18 +1,14 @@
 """Decides when a plan's usage limit is news: once for all its agents, until it resets. No I/O."""
 
-from __future__ import annotations
+from collections.abc import Collection, Iterator
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
 from sot_tui.fleet import labels, usage
 from sot_tui.fleet.evidence import SETTLE_SECS
 from sot_tui.fleet.status.stopped_agents import group_usage_limited_agents_by_plan
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Iterator
-
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 _LIMIT_SECS = 3600.0
 """How long a limit counts as new, and the assumed duration of a limit whose reset time is unknown."""

@@ -1,32 +1,24 @@
 """The mail between agents, as far as it concerns their tasks: what is unread, and which questions are open."""
 
-from __future__ import annotations
-
 from collections import Counter
+from collections.abc import Mapping
 from contextlib import suppress
 
 from sot_tui.base.clock import parse_timestamp
 from sot_tui.base.errors import UnreadableError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm.names import NOTICE_SENDER
 from sot_tui.fleet.identity_cache import cache_last_result
-from sot_tui.fleet.values.mail import PeerQuestion
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.comm.frames import ParsedInboxMessage
-    from sot_tui.comm.home import CommHome
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values.mail import InboxSummary
+from sot_tui.fleet.values.mail import InboxSummary, PeerQuestion
+lazy from sot_tui.comm import frames, inbox_pages, questions
+lazy from sot_tui.comm.frames import ParsedInboxMessage
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.fleet.agent_view import AgentView
 
 _TAIL_LINES = 20
 
 
 def read_peer_mail(home: CommHome, handle: str, mail: InboxSummary) -> InboxSummary:
     """Return an agent's inbox summary with its open questions and the time of its newest unread message."""
-    from sot_tui.comm import questions  # noqa: PLC0415  (not needed for the first frame)
-
     if mail.unread:
         newest = _read_newest_message(home, handle)
         sent_at = parse_timestamp(newest.ts if newest else "") or parse_timestamp(mail.oldest) or 0.0
@@ -46,8 +38,6 @@ def read_peer_mail(home: CommHome, handle: str, mail: InboxSummary) -> InboxSumm
 
 
 def _read_newest_message(home: CommHome, handle: str) -> ParsedInboxMessage | None:
-    from sot_tui.comm import frames, inbox_pages  # noqa: PLC0415  (as above)
-
     page = inbox_pages.read_inbox_page_without_marking_read(home, handle, _TAIL_LINES, max_bytes=1 << 16)
     for entry in reversed(page.lines) if isinstance(page, inbox_pages.InboxPage) else ():
         frame = frames.parse_inbox_line(entry.line)
@@ -85,8 +75,6 @@ def format_mail_notes(agent: AgentView, *, narrow: bool) -> str:
 
 def count_senders(home: CommHome, agent: AgentView, lines: int) -> Counter[str]:
     """Count who has sent the directed messages among the newest lines that the fleet knows of."""
-    from sot_tui.comm import frames, inbox_pages  # noqa: PLC0415  (as above)
-
     page = inbox_pages.read_inbox_page_without_marking_read(home, agent.address, lines, agent.mail.total + 1)
     entries = page.lines if isinstance(page, inbox_pages.InboxPage) else []
     directed = (entry.line for entry in entries if frames.is_message_addressed_to(entry.line, agent.address))

@@ -1,17 +1,15 @@
 """The state of a review by an agent, its wording, and its file `tui/reviewers.json`, which only the engine writes."""
 
-from __future__ import annotations
+from collections.abc import Mapping
+from typing import NamedTuple
 
 from sot_tui.agents import catalog
 from sot_tui.base import paths
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.agents.sessions.session import Session
-    from sot_tui.comm.home import CommHome
-    from sot_tui.git.status import GitStatus
+lazy from sot_tui.agents.sessions.session import Session
+lazy from sot_tui.base.json_file import JsonFile
+lazy from sot_tui.base.json_values import decode_stored
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.git.status import GitStatus
 
 AFTER_CHECK = "after_check"
 RUNNING = "running"
@@ -101,9 +99,6 @@ def reviews_file_path(environ: Mapping[str, str]) -> str:
 
 def read_reviews(home: CommHome, environ: Mapping[str, str]) -> dict[str, AgentReview]:
     """Return the reviews by folder. Raises UnreadableError."""
-    from sot_tui.base.json_file import JsonFile  # noqa: PLC0415  (not needed for the first frame)
-    from sot_tui.base.json_values import decode_stored  # noqa: PLC0415  (as above)
-
     return JsonFile(home.disk, reviews_file_path(environ)).read_or_default_only_if_missing(
         lambda fields: {folder: decode_stored(AgentReview, review) for folder, review in fields["reviews"].items()}, {}
     )

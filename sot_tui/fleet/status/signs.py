@@ -3,17 +3,13 @@
 The list, the pane's header and the top bar all take them from here, so they cannot contradict each other.
 """
 
-from __future__ import annotations
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.fleet.lifecycle.phases import Cause, Phase
+from sot_tui.fleet.lifecycle.phases import Cause, Phase, TaskStatus
 from sot_tui.fleet.status.attention import AttentionReason
 from sot_tui.fleet.values.states import State
 from sot_tui.git.checks.check import CheckState
-
-if TYPE_CHECKING:
-    from sot_tui.fleet.lifecycle.phases import TaskStatus
-    from sot_tui.fleet.overview import AgentListEntry
+lazy from sot_tui.fleet.overview import AgentListEntry
 
 
 class Sign(NamedTuple):

@@ -1,19 +1,13 @@
 """Finds the agents that a usage limit or an expired login has stopped, and those whose turn was cut off. No I/O."""
 
-from __future__ import annotations
+from collections.abc import Mapping
 
 from sot_tui.agents import catalog
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.usage import UsagePlan
 from sot_tui.fleet.values.states import State
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values.fleet import Fleet
-
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 _last_limited: list[tuple[Fleet, int, dict[UsagePlan, list[AgentView]]]] = []
 """The last result, with its fleet and second. It also depends on the time, which `cache_last_result` cannot express."""

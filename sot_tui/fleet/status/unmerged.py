@@ -1,15 +1,10 @@
 """Finds the worktrees whose work has not been merged, and which of them builds on which. No I/O."""
 
-from __future__ import annotations
+from collections.abc import Mapping
 
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.identity_cache import cache_last_result
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.fleet.values.fleet import Fleet
-    from sot_tui.git.status import GitStatus
+lazy from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.git.status import GitStatus
 
 
 def get_git_facts_of_task(fleet: Fleet, folder: str) -> tuple[object, ...]:

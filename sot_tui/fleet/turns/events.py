@@ -8,30 +8,29 @@ A status is "settled" once its details, such as a failure's reason, have arrived
 is any sign of activity, reported at once and without that wait.
 """
 
-from __future__ import annotations
-
+from collections.abc import Collection, Iterator, Mapping
 from enum import Enum, auto
+from typing import NamedTuple
 
 from sot_tui.agents import catalog
 from sot_tui.agents.report import SCREEN, TITLE
 from sot_tui.base.clock import CLOCK_SLACK_SECS
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.evidence import NO_REASON, REGISTRY, SETTLE_SECS, DerivedAgentState
 from sot_tui.fleet.roster import get_roster
-from sot_tui.fleet.status.attention import AttentionReason, collect_attention_items, get_reason_agent_needs_user
+from sot_tui.fleet.status.attention import (
+    AttentionItem,
+    AttentionReason,
+    collect_attention_items,
+    get_reason_agent_needs_user,
+)
 from sot_tui.fleet.status.limit_notices import find_unreported_usage_limits
 from sot_tui.fleet.turns.last_turn import TURN_END_SECS
 from sot_tui.fleet.values.registry import RegistryReadStatus
 from sot_tui.fleet.values.states import State
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Iterator, Mapping
-
-    from sot_tui.agents.sessions.session import Session
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.status.attention import AttentionItem
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.agents.sessions.session import Session
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 SESSION_FILES_SERVICE = "agents' files"
 """The service name under which a failure to read sessions is reported. Sessions are then missing, but have not ended.

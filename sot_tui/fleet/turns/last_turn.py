@@ -3,21 +3,15 @@
 The agent's log decides if it has one, since agents also report work that is no turn. Otherwise its reports do.
 """
 
-from __future__ import annotations
-
-from sot_tui.agents.sessions.session import INTERRUPTED
+from sot_tui.agents.sessions.session import INTERRUPTED, Session
 from sot_tui.agents.sessions.turn_mark import TurnMark
 from sot_tui.base.clock import is_within
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.evidence import NO_REASON, SETTLE_SECS
 from sot_tui.fleet.turns.values import AgentTurn, TurnState
 from sot_tui.fleet.values.mail import MailCountStatus
 from sot_tui.fleet.values.states import State
-
-if TYPE_CHECKING:
-    from sot_tui.agents.sessions.session import Session
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 TURN_END_SECS = 0.4
 """How long an agent's hooks are given, after it goes idle, to record a result, an error or a question."""

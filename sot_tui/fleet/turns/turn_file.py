@@ -1,17 +1,13 @@
 """The numbered turns on disk: `tui/turn-numbers.json`, which only the engine writes."""
 
-from __future__ import annotations
+from collections.abc import Mapping
+from typing import NamedTuple
 
 from sot_tui.base import paths
 from sot_tui.base.json_file import JsonFile, stored_as
 from sot_tui.base.json_values import encode_value
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.fleet.turns.values import AgentTurn  # noqa: TC001  (decoding uses it)
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.base.disk import Disk
+from sot_tui.fleet.turns.values import AgentTurn
+lazy from sot_tui.base.disk import Disk
 
 
 class NumberedTurns(NamedTuple):

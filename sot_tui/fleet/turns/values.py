@@ -1,12 +1,10 @@
 """What the engine records about each agent's last turn."""
 
-from __future__ import annotations
-
 from enum import Enum, auto
+from typing import NamedTuple
 
 from sot_tui.agents.sessions.turn_mark import TurnMark
 from sot_tui.base.json_values import json_keys
-from sot_tui.base.light_typing import NamedTuple
 
 
 class TurnState(Enum):

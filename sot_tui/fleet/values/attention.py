@@ -1,9 +1,8 @@
 """What the user has put off or has missed: snoozes and absences."""
 
-from __future__ import annotations
+from typing import NamedTuple
 
 from sot_tui.base.json_values import none_as_zero
-from sot_tui.base.light_typing import NamedTuple
 
 
 class AgentStateWhenSnoozed(NamedTuple):

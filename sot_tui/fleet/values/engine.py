@@ -1,11 +1,9 @@
 """An engine's role, and the failures of its services."""
 
-from __future__ import annotations
-
 from enum import Enum
+from typing import NamedTuple
 
 from sot_tui.base.json_values import json_keys
-from sot_tui.base.light_typing import NamedTuple
 
 
 @json_keys(message="sentence", service="duty")

@@ -1,14 +1,13 @@
 """Defines `Fleet`: an immutable snapshot of the agent registry, inboxes, terminals and sessions."""
 
-from __future__ import annotations
-
+from collections.abc import Iterable, Mapping
 from types import MappingProxyType
+from typing import NamedTuple
 
 from sot_tui.agents.sessions.handle_links import HandleSessionLink
 from sot_tui.agents.sessions.session import Session
 from sot_tui.base.clock import is_last_seen_recent
 from sot_tui.base.json_values import json_keys
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm.registry import LIVE_SECS
 from sot_tui.fleet.lifecycle.records import MissingFolder, StartedTask
 from sot_tui.fleet.merges import MergedTask, MergeQueueEntry
@@ -30,9 +29,6 @@ from sot_tui.git.decisions.decisions import Decision
 from sot_tui.git.merges.pending.offers import Offer
 from sot_tui.git.pulls.values import PullRequestStatus
 from sot_tui.git.status import GitStatus
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
 
 
 @json_keys(

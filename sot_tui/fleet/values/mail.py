@@ -1,11 +1,9 @@
 """The counts and open questions of an inbox, and why its agent has not been notified."""
 
-from __future__ import annotations
-
 from enum import Enum
+from typing import NamedTuple
 
 from sot_tui.base.json_values import json_keys
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.fleet.values.requests import PendingAgentRequest
 
 MAIL_SECS = 60.0

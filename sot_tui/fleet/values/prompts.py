@@ -1,10 +1,9 @@
 """The prompts that wait to be sent to an agent."""
 
-from __future__ import annotations
+from typing import NamedTuple
 
 from sot_tui.agents.sessions.turn_mark import TurnMark
 from sot_tui.base.json_values import json_keys
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.fleet.planned.conditions import NOW, StartCondition
 
 CONTINUE_PROMPT = "continue"

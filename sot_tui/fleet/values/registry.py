@@ -1,11 +1,9 @@
 """The entries of the agent registry, and whether it could be read."""
 
-from __future__ import annotations
-
 from enum import Enum
+from typing import NamedTuple
 
 from sot_tui.base.json_values import json_keys
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.fleet.values.states import State
 
 

@@ -1,11 +1,9 @@
 """The state of the registry lock, as inspections have found it."""
 
-from __future__ import annotations
-
 from enum import Enum
+from typing import NamedTuple
 
 from sot_tui.base.json_values import json_keys
-from sot_tui.base.light_typing import NamedTuple
 
 STUCK_LOCK_SECS = 2.0
 """A registry lock held for longer than this is reported to the user."""

@@ -1,9 +1,8 @@
 """The permission requests and questions that wait for the user, and the channels that answer them."""
 
-from __future__ import annotations
+from typing import NamedTuple
 
 from sot_tui.base.json_values import json_keys
-from sot_tui.base.light_typing import NamedTuple
 
 HOOK = "hook"
 SERVER = "server"

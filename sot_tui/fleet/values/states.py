@@ -1,7 +1,5 @@
 """An agent's states, and how long one is believed."""
 
-from __future__ import annotations
-
 from enum import Enum
 
 DOUBT_SECS = 300

@@ -1,11 +1,10 @@
 """What is known of a terminal and of the program in it."""
 
-from __future__ import annotations
+from typing import NamedTuple
 
 from sot_tui.agents.report import NO_REPORT, StatusReport
 from sot_tui.agents.sessions.session import Session
 from sot_tui.base.json_values import json_keys, none_as_zero
-from sot_tui.base.light_typing import NamedTuple
 
 
 @json_keys(

@@ -18,24 +18,19 @@ For example, `wt/ui` was created from `wt/api`, and each has a worktree:
 The base of `wt/ui` is `wt/api`. Once B is merged into `main`, even as a squash, the base is `main`.
 """
 
-from __future__ import annotations
-
 import os
 import re
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
+from typing import NamedTuple
 
 from sot_tui.base.errors import UnreadableError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.git import worktrees
 from sot_tui.git.branches import kept_reflog, landed, refs, stacked
 from sot_tui.git.branches.dropped import DroppedCommitFinder
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
-
-    from sot_tui.git.git import Repository
-    from sot_tui.git.timed_process import GitReader
-    from sot_tui.git.worktrees import Worktree, WorktreeOrigin
+from sot_tui.git.worktrees import Worktree, WorktreeOrigin
+lazy from sot_tui.git.git import Repository
+lazy from sot_tui.git.timed_process import GitReader
 
 _LONG_LIVED = re.compile(
     r"main|master|trunk|next|dev|develop|development|staging|production|(release|stable|maint)\b.*"

@@ -13,19 +13,14 @@ A parent also loses the branch's own commits, when a landing is undone. So a com
 that it came from the parent. In doubt it is the branch's work, and shows in its diff.
 """
 
-from __future__ import annotations
-
 import re
+from collections.abc import Iterable, Mapping, Sequence
 from itertools import pairwise
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.git.branches import landed, refs, stacked
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping, Sequence
-
-    from sot_tui.git.branches.kept_reflog import TakenCommit
-    from sot_tui.git.timed_process import GitReader
+lazy from sot_tui.git.branches.kept_reflog import TakenCommit
+lazy from sot_tui.git.timed_process import GitReader
 
 _COMMIT_FORMAT = f"%m%H %P|%at%f|%(trailers:key={landed.SQUASH_TRAILER.removesuffix(': ')},valueonly,separator=%x20)"
 _COMMIT_LINE = re.compile(r"(?m)^([<>])(\w+) ([\w ]*)\|(.*?)\|(.*)$")

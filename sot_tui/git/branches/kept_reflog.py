@@ -8,18 +8,14 @@ while sot-tui is not running. With reftable there is no such file, and the entri
 Neither keeps a commit from being pruned.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from contextlib import suppress
+from typing import NamedTuple
 
 from sot_tui.base.disk import Disk
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.git.branches import refs
-
-if TYPE_CHECKING:
-    from sot_tui.git.timed_process import GitReader
+lazy from sot_tui.git.timed_process import GitReader
 
 FOLDER = "sot-tui-reflogs"
 """In a worktree's git folder. Its files have lines as in git's reflogs: `OLD NEW WHO<tab>ACTION`."""

@@ -20,20 +20,15 @@ By ancestry, `main` lacks B, C and D. But S makes the same changes as B and C to
 `unmerged` is only D. If S is reverted, all three are unmerged again.
 """
 
-from __future__ import annotations
-
 import re
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
+from typing import NamedTuple
 
 from sot_tui.base.errors import UnreadableError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.git.branches import patches, refs, stacked
 from sot_tui.git.conflicts.changelog import is_changelog
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Iterator, Mapping, Sequence
-
-    from sot_tui.git.timed_process import GitReader
+lazy from sot_tui.git.timed_process import GitReader
 
 SQUASH_TRAILER = "Squashed-from: "
 """The trailer of a squash commit that names the tip of the squashed branch."""

@@ -1,7 +1,5 @@
 """Finds the git operation that is under way in a checkout, such as a rebase or a cherry-pick."""
 
-from __future__ import annotations
-
 import errno
 import os
 

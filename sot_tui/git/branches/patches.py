@@ -13,19 +13,14 @@ For example, these hunks of one file have the same `PatchChange`:
 The same replacement between other lines is a different edit.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections import Counter
+from collections.abc import Collection, Sequence
 from functools import partial
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Sequence
-
-    from sot_tui.git.timed_process import GitReader
+lazy from sot_tui.git.timed_process import GitReader
 
 _MAX_PATHSPECS = 1000
 """With more paths than this, whole commits are read, because a command line has a limited length."""

@@ -1,7 +1,5 @@
 """Tells whether a repository's refs and reflogs can be read as files. In any other format, git must be asked."""
 
-from __future__ import annotations
-
 import os
 
 

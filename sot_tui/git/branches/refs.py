@@ -1,15 +1,10 @@
 """Looks up a branch by name: its commit, its copies on remotes, and what its reflog says about its origin."""
 
-from __future__ import annotations
-
 import re
+from collections.abc import Sequence
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.git.timed_process import GitReader
+lazy from sot_tui.git.timed_process import GitReader
 
 HEADS = "refs/heads/"
 REMOTES = "refs/remotes/"

@@ -1,14 +1,12 @@
 """Finds the resets of a branch in its reflog. Git is started only if that is not a file and a ref has changed."""
 
-from __future__ import annotations
-
 import os
 import re
 from functools import lru_cache
 from itertools import pairwise
+from typing import NamedTuple
 
 from sot_tui.base.disk import Disk
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.git.branches import refs
 from sot_tui.git.branches.ref_storage import has_ref_files
 from sot_tui.git.timed_process import GitReader

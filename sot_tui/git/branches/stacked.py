@@ -14,19 +14,15 @@ For example, `wt/ui` started from S, a snapshot of the files that `wt/api` later
 points at M. From then on, D is all that `wt/ui` has left to merge.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Collection, Mapping, Sequence
+from typing import NamedTuple
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
 from sot_tui.git import git, worktrees
 from sot_tui.git.branches import refs
 from sot_tui.git.timed_process import GitReader
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Mapping, Sequence
 
 SNAPSHOT_REFS = "refs/sot-tui/stacked"
 """`BRANCH/COMMIT` below it is a snapshot of the files in that branch's worktree."""

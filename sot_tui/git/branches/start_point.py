@@ -4,10 +4,9 @@ The fetch is limited in time, never prompts, and moves only the base's remote-tr
 fetched state is used.
 """
 
-from __future__ import annotations
+from typing import NamedTuple
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.git import git
 from sot_tui.git.branches import refs
 from sot_tui.git.timed_process import GitReader

@@ -1,20 +1,14 @@
 """Finds work that an agent has left where no landing takes it: on another branch, or inside a submodule."""
 
-from __future__ import annotations
-
 import os
 import re
+from collections.abc import Iterator
 
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.plurals import pluralize
 from sot_tui.git import git
 from sot_tui.git.branches import landed, refs
 from sot_tui.git.timed_process import GitReader
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from sot_tui.git.checkout import Checkout
+lazy from sot_tui.git.checkout import Checkout
 
 _SWITCH = re.compile(r"checkout: moving from (\S+) to ")
 _EDITED_SUBMODULE = re.compile(r"(?s)1 \S\S S.(?:M.|.U)(?: \S+){5} (.*)")

@@ -1,9 +1,6 @@
 """Runs a project's set-up and check on the commit from which new tasks would start."""
 
-from __future__ import annotations
-
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.git import checkout, git
 from sot_tui.git.branches import start_point
@@ -13,11 +10,8 @@ from sot_tui.git.checks.output import pick_failure_line
 from sot_tui.git.checks.values import FRESH_SECS, BaseResult
 from sot_tui.git.confinement import marks
 from sot_tui.git.merges import locking, passed_trees, planning, workbench
-from sot_tui.git.merges.context import MergeFailureReason, MergeStoppedError
-
-if TYPE_CHECKING:
-    from sot_tui.git.merges.context import MergeContext
-    from sot_tui.git.merges.plan import MergePlan
+from sot_tui.git.merges.context import MergeContext, MergeFailureReason, MergeStoppedError
+lazy from sot_tui.git.merges.plan import MergePlan
 
 _CAUSE_CHARS = 100
 """The plan must have room for the way out too."""

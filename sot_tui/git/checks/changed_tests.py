@@ -4,23 +4,17 @@ If a branch has changed such files, the check is run again with the base branch'
 recognized by their file names, or by `inline_tests.py`. An edit is never read to guess whether it weakens a test.
 """
 
-from __future__ import annotations
-
 import os
 import re
 
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.git import git, tree_edits
 from sot_tui.git.checks import hunks, inline_tests, output
 from sot_tui.git.checks.check import BaseTestResult
-from sot_tui.git.merges.inspection import ABSENT_MODE, SUBMODULE_MODE, list_changed_paths
+from sot_tui.git.merges.inspection import ABSENT_MODE, SUBMODULE_MODE, ChangedPath, list_changed_paths
 from sot_tui.git.merges.workbench import Workbench
 from sot_tui.git.timed_process import GitReader
-
-if TYPE_CHECKING:
-    from sot_tui.git.merges.context import MergeContext
-    from sot_tui.git.merges.inspection import ChangedPath
-    from sot_tui.git.merges.plan import MergePlan
+lazy from sot_tui.git.merges.context import MergeContext
+lazy from sot_tui.git.merges.plan import MergePlan
 
 MAX_NAMES = 20
 _DELETE_FILE = ""

@@ -1,12 +1,10 @@
 """The result of a project's check on an agent's work, shared by the code that runs it and the display code."""
 
-from __future__ import annotations
-
 from enum import Enum
+from typing import NamedTuple
 
 from sot_tui.agents.sessions.turn_mark import TurnMark
 from sot_tui.base.json_values import json_keys, none_as_zero
-from sot_tui.base.light_typing import NamedTuple
 
 MAX_TRIES = 10
 FOLDER_GONE = "Its folder is gone"

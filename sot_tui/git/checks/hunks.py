@@ -1,19 +1,14 @@
 """Reads a changed file as hunks without context."""
 
-from __future__ import annotations
-
 import os
 import re
+from collections.abc import Sequence
+from typing import NamedTuple
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.git import git
 from sot_tui.git.checks.check import Hunk
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.git.merges.inspection import ChangedPath
+lazy from sot_tui.git.merges.inspection import ChangedPath
 
 _HEADER = re.compile(r"(?m)^@@ -(\d+)(?:,(\d+))? \+(\d+)(?:,(\d+))? @@")
 """The header of a diff hunk, such as `@@ -10,2 +10,3 @@`."""

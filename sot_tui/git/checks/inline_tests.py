@@ -4,17 +4,12 @@ By convention they are the file's last item, so they run from `#[cfg(test)] mod 
 both `add` and that module, the base's tests are tried on a file with the new `add` and the old module.
 """
 
-from __future__ import annotations
-
 import os
 import re
 
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.git import git
 from sot_tui.git.checks import hunks
-
-if TYPE_CHECKING:
-    from sot_tui.git.merges.inspection import ChangedPath
+lazy from sot_tui.git.merges.inspection import ChangedPath
 
 _TEST_MODULE = re.compile(r"(?m)^#\[cfg\((?:all\()?test\b[^]\n]*]\s*(?:#\[[^]\n]*]\s*){0,9}(?:pub\S* )?mod \w+\s*\{")
 """The start of a module of tests, such as `#[cfg(test)] mod tests {`, with any further attributes."""

@@ -1,10 +1,7 @@
 """Reads what a check's result depends on, far more cheaply than the check itself."""
 
-from __future__ import annotations
-
 import os
 
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import short_hash
 from sot_tui.git import git, project, worktrees
 from sot_tui.git.branches.operations import read_operation
@@ -12,9 +9,7 @@ from sot_tui.git.checks.values import CheckInputs
 from sot_tui.git.merges import uncommitted
 from sot_tui.git.project_environment import find_checkout_above
 from sot_tui.git.working_copy import approval
-
-if TYPE_CHECKING:
-    from sot_tui.git.checkout import Checkout
+lazy from sot_tui.git.checkout import Checkout
 
 
 def find_repository_without_git(folder: str) -> str:

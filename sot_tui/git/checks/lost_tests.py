@@ -3,13 +3,11 @@
 A test that was edited, renamed or moved is not lost, and neither is a new one that is skipped.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections import Counter
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.git import git
 from sot_tui.git.checks.changed_tests import MAX_NAMES, is_runner_setting, is_test_path
 

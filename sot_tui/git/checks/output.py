@@ -8,16 +8,11 @@ For example, pytest's lines
 give the failed test `tests/test_cart.py::test_total` and two skipped tests. The first line is the one to show.
 """
 
-from __future__ import annotations
-
 import re
+from collections.abc import Callable, Sequence
 from itertools import groupby
 
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
 
 SUMMARY_CHARS = 300
 _FAILURE_LINES = (r"^\s*(?:--- )?(?:FAIL|ERROR\b|not ok\b|[✗✕●] )|\bFAILED$", r"(?i)error\b|\bfail")

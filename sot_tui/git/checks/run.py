@@ -3,13 +3,10 @@
 No file, index or ref of the user's changes, no git hook runs, and only approved commands do.
 """
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 
 from sot_tui.base.errors import RefusedError, SotError, describe_error
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.git import changes, checkout, git, project
 from sot_tui.git.branches import landed, stacked
@@ -20,20 +17,16 @@ from sot_tui.git.checks.check import FOLDER_GONE, NO_TESTS, CheckState, PassEvid
 from sot_tui.git.checks.lost_tests import find_lost_tests
 from sot_tui.git.checks.output import SUMMARY_CHARS, pick_failure_line
 from sot_tui.git.checks.stray_files import list_main_checkout_changes
-from sot_tui.git.checks.values import CheckInputs, CheckReport
+from sot_tui.git.checks.values import CheckDetails, CheckInputs, CheckReport
 from sot_tui.git.checks.weakening import find_weakened_files
 from sot_tui.git.conflict_forecast import MAX_LISTED_PATHS
 from sot_tui.git.merges import locking, passed_trees, planning, prompts, uncommitted, wording, workbench
-from sot_tui.git.merges.context import MergeFailureReason, MergeStage, MergeStoppedError
+from sot_tui.git.merges.context import MergeContext, MergeFailureReason, MergeResult, MergeStage, MergeStoppedError
 from sot_tui.git.merges.dry_run import TrialMergeResult
 from sot_tui.git.timed_process import GitReader
 from sot_tui.git.working_copy.approval import HOW_TO_ANSWER
 from sot_tui.git.worktrees import join_names_with_limit
-
-if TYPE_CHECKING:
-    from sot_tui.git.checks.values import CheckDetails
-    from sot_tui.git.merges.context import MergeContext, MergeResult
-    from sot_tui.git.merges.plan import MergePlan
+lazy from sot_tui.git.merges.plan import MergePlan
 
 
 class TurnCheck:

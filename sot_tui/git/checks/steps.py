@@ -1,7 +1,5 @@
 """Tells what kind of step a shell command is, by its tool or by the name of its task or script. No I/O."""
 
-from __future__ import annotations
-
 import re
 from enum import Enum
 

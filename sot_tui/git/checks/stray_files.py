@@ -4,18 +4,16 @@ The main checkout's uncommitted files are compared with how they were at the tas
 record is kept in the worktree's git folder, and so goes with the worktree.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import time
 from contextlib import suppress
+from typing import NamedTuple
 
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import SotError
 from sot_tui.base.json_file import JsonFile
 from sot_tui.base.json_values import decode_stored, encode_value
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.git import git
 from sot_tui.git.checks.changed_tests import MAX_NAMES
 from sot_tui.git.merges.uncommitted import read_uncommitted_files

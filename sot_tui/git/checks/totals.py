@@ -11,14 +11,8 @@ For example, `go test ./...` prints
 which has tests. Without its second line, it has none.
 """
 
-from __future__ import annotations
-
 import re
-
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
+from collections.abc import Sequence
 
 _LINE_CHARS = 500
 _START = r"(?:^|[:|\]] )[ =]*"

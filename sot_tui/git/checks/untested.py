@@ -7,33 +7,28 @@ A failure tells nothing, since the undoing may only have broken the build. Each 
 set-up, and returns what is left to try. So the search can give way at any time, and survives a restart.
 """
 
-from __future__ import annotations
-
 import os
 import re
+from collections.abc import Sequence
 from itertools import groupby
 
+lazy from pygments.lexers import TextLexer, find_lexer_class_for_filename
+lazy from pygments.token import Comment, String
+
 from sot_tui.base.errors import RefusedError, SotError, describe_error
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.git import git, tree_edits
 from sot_tui.git.checks import hunks, inputs
 from sot_tui.git.checks.changed_tests import CheckFiles
-from sot_tui.git.checks.check import UntestedSearch
+from sot_tui.git.checks.check import Hunk, UntestedSearch
 from sot_tui.git.checks.steps import keep_only_tests
 from sot_tui.git.merges import locking, passed_trees, planning
-from sot_tui.git.merges.context import MergeFailureReason, MergeStoppedError
+from sot_tui.git.merges.context import MergeContext, MergeFailureReason, MergeStoppedError
 from sot_tui.git.merges.inspection import ABSENT_MODE, list_changed_paths
 from sot_tui.git.merges.workbench import Workbench
 from sot_tui.git.reviews.views import classify_generated_files
 from sot_tui.git.timed_process import GitReader
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.git.checks.check import Hunk
-    from sot_tui.git.checks.values import CheckDetails
-    from sot_tui.git.merges.context import MergeContext
-    from sot_tui.git.merges.plan import MergePlan
+lazy from sot_tui.git.checks.values import CheckDetails
+lazy from sot_tui.git.merges.plan import MergePlan
 
 MAX_CHANGES = 200
 _MAX_FILE_CHARS = 1 << 20
@@ -95,9 +90,6 @@ def _list_source_hunks(top: str, base: str, tree: str, check_files: CheckFiles) 
 
 def _strip_comments(name: str, lines: list[str]) -> list[str]:
     """Return each line without comments, docstrings and trailing space."""
-    from pygments.lexers import TextLexer, find_lexer_class_for_filename  # noqa: PLC0415  (slow to import)
-    from pygments.token import Comment, String  # noqa: PLC0415
-
     lexer = (find_lexer_class_for_filename(os.path.basename(name)) or TextLexer)(stripnl=False)
     code = []
     for token, text in lexer.get_tokens("".join(lines).replace("\r", "")):

@@ -1,13 +1,10 @@
 """What a check's worker is given and returns."""
 
-from __future__ import annotations
+from collections.abc import Sequence
+from typing import NamedTuple
 
 from sot_tui.base.json_values import json_keys
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.git.checks.check import CheckState, Hunk, PassEvidence, UntestedSearch, WorkCheck
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
 
 FRESH_SECS = 3600.0
 """An older result on a base is not relied on for a night, since tools and services change outside the tree."""

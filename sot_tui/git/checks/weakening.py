@@ -7,23 +7,15 @@ For example, with the check `make test`, a Makefile is weakened if the recipe of
 `pytest || true`. It is not if the recipe gains a line, or if another target changes.
 """
 
-from __future__ import annotations
-
 import os
 import re
+from collections.abc import Collection
 
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.git.checks import hunks
 from sot_tui.git.checks.changed_tests import MAX_NAMES, TEST_SETTING, is_manifest, is_runner_setting
-from sot_tui.git.merges.inspection import ABSENT_MODE, list_changed_paths
-from sot_tui.git.working_copy.scripts import list_scripts
+from sot_tui.git.merges.inspection import ABSENT_MODE, ChangedPath, list_changed_paths
+from sot_tui.git.working_copy.scripts import Script, list_scripts
 from sot_tui.git.working_copy.toolchains import read_project_tree
-
-if TYPE_CHECKING:
-    from collections.abc import Collection
-
-    from sot_tui.git.merges.inspection import ChangedPath
-    from sot_tui.git.working_copy.scripts import Script
 
 _HIDES_FAILURE = re.compile(r"exit(?: 0)?|true|set \+e")
 _NARROWS = re.compile(r"(?i)ignore|exclude|disable|skip|deselect|testpaths|testMatch|python_[cf]|norecursedirs| -[km] ")

@@ -1,10 +1,7 @@
 """Describes what a confined command may do, in terms that hold on each system."""
 
-from __future__ import annotations
-
 import os
-
-from sot_tui.base.light_typing import NamedTuple
+from typing import NamedTuple
 
 CANNOT_CONFINE = "A sandboxed task's set-up and check cannot be confined here"
 START_ATTEMPTS = 3

@@ -5,24 +5,19 @@ A read-only mount does not keep it from connecting to a Unix socket. So the fold
 replaced with empty ones, and each socket that is open anywhere else is covered.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import stat
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from glob import escape, glob
+from typing import NamedTuple
 
 from sot_tui.agents import catalog
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.process_backends import procfs
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
-
-    from sot_tui.git.confinement.access import Access, GitFolder
+lazy from sot_tui.git.confinement.access import Access, GitFolder
 
 TEMPORARY_FOLDER = "/tmp"  # noqa: S108  (the command gets its own)
 _OPTIONS = ("--unshare-all", "--cap-drop", "ALL", "--die-with-parent", "--new-session")

@@ -1,7 +1,5 @@
 """Runs git's `post-checkout` hook confined, in a new worktree that starts with a sandboxed task's files."""
 
-from __future__ import annotations
-
 import os
 
 from sot_tui.base import runner

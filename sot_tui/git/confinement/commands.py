@@ -1,25 +1,19 @@
 """Runs the project's commands in one checkout of a sandboxed task's files, confined to it and to their own caches."""
 
-from __future__ import annotations
-
 import os
+from collections.abc import Callable, Mapping, Sequence
 from functools import cached_property
 from glob import escape, glob
 
 from sot_tui.agents.denied_paths import list_denied_paths
 from sot_tui.agents.sandboxes import caches
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.paths import is_inside
 from sot_tui.git import git, side_folders
 from sot_tui.git.confinement.access import CANNOT_CONFINE, START_ATTEMPTS, Access, GitFolder
 from sot_tui.git.working_copy import disposable
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping, Sequence
-
-    from sot_tui.git.confinement.system import SystemConfinement
-    from sot_tui.git.working_copy.environment import WorkingCopy
+lazy from sot_tui.git.confinement.system import SystemConfinement
+lazy from sot_tui.git.working_copy.environment import WorkingCopy
 
 type Runner = Callable[[tuple[str, ...], dict[str, str]], int]
 """Runs a command line with an environment, and returns the exit code."""
@@ -51,8 +45,6 @@ class Confinement(CommandRights):
 
     @cached_property
     def _system(self) -> SystemConfinement:
-        from sot_tui.git.confinement.system import SystemConfinement  # noqa: PLC0415  (slow to import)
-
         folders = os.environ.get("PATH", os.defpath).split(":")
         trusted = (path for path in folders if os.path.isabs(path) and not self._can_write(os.path.realpath(path)))
         return SystemConfinement({**os.environ, "PATH": ":".join(trusted)})

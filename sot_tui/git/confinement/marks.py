@@ -4,18 +4,13 @@ A task can write to its own git folder, so the mark is in the state root. It out
 a restore brings the same work back to the same path.
 """
 
-from __future__ import annotations
-
 import os
 
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import short_hash
 from sot_tui.git import side_folders, worktrees
-
-if TYPE_CHECKING:
-    from sot_tui.git.git import Repository
+lazy from sot_tui.git.git import Repository
 
 _EVENTS = (
     "commit-msg", "post-checkout", "post-index-change", "post-merge", "pre-auto-gc", "pre-merge-commit",

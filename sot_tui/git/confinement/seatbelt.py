@@ -4,17 +4,11 @@ The profile denies all that it does not name, and its last matching rule counts.
 of its own, or a copy of a folder. So the command shares the user's loopback, and git's folders are read-only.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Mapping
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.git.confinement.access import Access
+lazy from sot_tui.git.confinement.access import Access
 
 PROGRAM = "/usr/bin/sandbox-exec"
 _BASE_RULES = """\

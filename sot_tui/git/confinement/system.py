@@ -1,21 +1,16 @@
 """Chooses this system's confinement, and proves that it holds before anything relies on it."""
 
-from __future__ import annotations
-
 import os
 import socket
 import sys
+from collections.abc import Mapping
 from contextlib import suppress
 from tempfile import TemporaryDirectory
 
 from sot_tui.agents.sandboxes.interface import run_trial
 from sot_tui.base.errors import RefusedError, SotError, describe_error
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.git.confinement import bubblewrap, seatbelt
 from sot_tui.git.confinement.access import CANNOT_CONFINE, START_ATTEMPTS, Access
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
 
 _PROBE = """\
 import socket, sys

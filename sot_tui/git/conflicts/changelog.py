@@ -19,17 +19,11 @@ For example, the target released 1.1 while the branch added an entry:
 Git would put "Add search" under 1.1.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from itertools import groupby, pairwise
 
-from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.git.conflicts.changelog_blocks import FILE_NAMES, parse_blocks
-
-if TYPE_CHECKING:
-    from sot_tui.git.conflicts.changelog_blocks import Block, Section
+from sot_tui.git.conflicts.changelog_blocks import FILE_NAMES, Block, Section, parse_blocks
 
 _FILE_NAME = re.compile(rf"(?i)(?:.*/)?(?:{FILE_NAMES})(?:\.(?:md|markdown|rst|txt))?")
 """The path of a changelog, such as `CHANGELOG.md` or `docs/release-notes.rst`."""

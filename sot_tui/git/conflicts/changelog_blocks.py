@@ -1,10 +1,7 @@
 """Splits a changelog in Markdown, reStructuredText or plain text into its headings and whole entries."""
 
-from __future__ import annotations
-
 import re
-
-from sot_tui.base.light_typing import NamedTuple
+from typing import NamedTuple
 
 FILE_NAMES = r"change[-_ ]?log|changes|history|news|release[-_ ]?notes|releases|whatsnew"
 _BULLET = re.compile(r"\s*(?:[-*+•]|\d+[.)])\s")

@@ -3,20 +3,15 @@
 A file for which `.gitattributes` names a merge driver, or forbids merging, stays as git left it.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Sequence
+from typing import NamedTuple
 
 from sot_tui.base.errors import UnreadableError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.git import git, tree_edits
 from sot_tui.git.conflicts import changelog
 from sot_tui.git.working_copy import toolchains
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.git.timed_process import GitReader
+lazy from sot_tui.git.timed_process import GitReader
 
 PLAIN_FILE = "100644 blob "
 

@@ -4,15 +4,12 @@ A landing copies the branch's own commits, unless dropped ones lie between those
 and a merge into it keeps its files.
 """
 
-from __future__ import annotations
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.git.branches import landed
 from sot_tui.git.merges import commits, dry_run, prompts, wording
 from sot_tui.git.timed_process import GitReader
-
-if TYPE_CHECKING:
-    from sot_tui.git.checkout import Checkout
+lazy from sot_tui.git.checkout import Checkout
 
 
 class NeededRebase(NamedTuple):

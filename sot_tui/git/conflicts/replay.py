@@ -1,17 +1,12 @@
 """Foresees whether a rebase fails although the branch as a whole merges cleanly. Only git objects are written."""
 
-from __future__ import annotations
-
 from collections import Counter
 from enum import Enum, auto
 
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.git import git
 from sot_tui.git.conflicts.changelog import is_changelog
 from sot_tui.git.merges import dry_run
-
-if TYPE_CHECKING:
-    from sot_tui.git.merges.commits import CommitsToMerge
+lazy from sot_tui.git.merges.commits import CommitsToMerge
 
 _MAX_COMMITS = 30
 """A longer branch is left to the rebase itself, because each commit costs two git processes here."""

@@ -4,20 +4,16 @@ Tasks that change the same files form a chain: each merges the branch of the one
 they all merged only the target, the first to land would undo the resolutions of the others.
 """
 
-from __future__ import annotations
+from collections.abc import Mapping, Sequence
+from typing import NamedTuple
 
 from sot_tui.base.errors import UnreadableError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.git import git
 from sot_tui.git.branches import base_branch
 from sot_tui.git.conflicts.changelog import is_changelog
 from sot_tui.git.merges import prompts
 from sot_tui.git.reviews.objects import ReviewDiffReader
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
-
-    from sot_tui.git.changes import GitSnapshot
+lazy from sot_tui.git.changes import GitSnapshot
 
 
 class StayingTask(NamedTuple):

@@ -4,27 +4,21 @@ A branch has one base, so a task that needs two others can only follow the secon
 A task can be taken out of such a chain again.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Sequence
 from itertools import takewhile
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.git import checkout as checkouts, git, worktrees
 from sot_tui.git.branches import base_branch, refs
+from sot_tui.git.checkout import Checkout
 from sot_tui.git.decisions import guard, recording
 from sot_tui.git.decisions.moving import FollowerMove, MoveConflict, MovedTask
 from sot_tui.git.decisions.obstacles import Remedy, make_finder, refuse_if_in_turn
 from sot_tui.git.merges import locking, prompts
 from sot_tui.git.timed_process import GitReader
 from sot_tui.git.worktrees import join_names_with_limit
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.git.checkout import Checkout
-    from sot_tui.git.merges.context import MergeContext
+lazy from sot_tui.git.merges.context import MergeContext
 
 
 def go_on_from(

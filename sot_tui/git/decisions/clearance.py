@@ -1,11 +1,7 @@
 """The answer of `guard.py`, as a plan carries it. No I/O."""
 
-from __future__ import annotations
-
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
+from collections.abc import Iterable
+from typing import NamedTuple
 
 
 class Clearance(NamedTuple):

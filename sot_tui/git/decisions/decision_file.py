@@ -1,17 +1,12 @@
 """The user's acceptances and rejections on disk: `tui/decisions.json`. While an engine runs, only that writes it."""
 
-from __future__ import annotations
+from collections.abc import Mapping
 
 from sot_tui.base import paths
 from sot_tui.base.json_file import JsonFile, stored_as
 from sot_tui.base.json_values import encode_value
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.git.decisions.decisions import Decision
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.base.disk import Disk
+lazy from sot_tui.base.disk import Disk
 
 
 def _open_file(disk: Disk, environ: Mapping[str, str]) -> JsonFile:

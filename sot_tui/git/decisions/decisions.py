@@ -1,10 +1,9 @@
 """The user's acceptance or rejection of a task. Its phase and its landing both read this record."""
 
-from __future__ import annotations
+from typing import NamedTuple
 
-from sot_tui.agents.sessions.turn_mark import TurnMark  # noqa: TC001  (decoding uses it)
+from sot_tui.agents.sessions.turn_mark import TurnMark
 from sot_tui.base.json_values import json_keys
-from sot_tui.base.light_typing import NamedTuple
 
 
 class DecidedWork(NamedTuple):

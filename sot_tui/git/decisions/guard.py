@@ -3,12 +3,10 @@
 Work without a decision may land. Accepted work lands only as it was accepted, and rejected work does not land at all.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Collection
 
 from sot_tui.base.errors import SotError, describe_error
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.git import worktrees
 from sot_tui.git.decisions import recording
 from sot_tui.git.decisions.clearance import Clearance
@@ -16,14 +14,10 @@ from sot_tui.git.decisions.decision_file import read_decisions
 from sot_tui.git.decisions.rejected import RejectedWorkFinder
 from sot_tui.git.reviews.objects import ReviewDiffReader
 from sot_tui.git.reviews.values import DiffRange, ReviewedVersion
-
-if TYPE_CHECKING:
-    from collections.abc import Collection
-
-    from sot_tui.base.disk import Disk
-    from sot_tui.git.changes import GitSnapshot
-    from sot_tui.git.checkout import Checkout
-    from sot_tui.git.decisions.decisions import Decision
+lazy from sot_tui.base.disk import Disk
+lazy from sot_tui.git.changes import GitSnapshot
+lazy from sot_tui.git.checkout import Checkout
+lazy from sot_tui.git.decisions.decisions import Decision
 
 
 def read_clearance(disk: Disk, checkout: Checkout, target: str, only: Collection[str] | None = None) -> Clearance:

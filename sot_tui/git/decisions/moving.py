@@ -4,24 +4,19 @@ The new commits are made in memory, so no hook runs and a conflict leaves the wo
 uncommitted. The old state, with those files, is saved under a ref before anything changes.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Sequence
+from typing import NamedTuple
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.git import git, remove_worktree, worktrees
 from sot_tui.git.branches import base_branch, landed, refs, stacked
 from sot_tui.git.confinement import marks
 from sot_tui.git.decisions import recording
 from sot_tui.git.merges import dry_run, uncommitted
 from sot_tui.git.timed_process import GitReader
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.git.checkout import Checkout
-    from sot_tui.git.decisions.rejected import RejectedWorkFinder
+lazy from sot_tui.git.checkout import Checkout
+lazy from sot_tui.git.decisions.rejected import RejectedWorkFinder
 
 MOVED_REFS = "refs/sot-tui/moved"
 

@@ -1,13 +1,12 @@
 """Takes the next step for a task that cannot land: moves it off rejected work, or writes its agent's prompt."""
 
-from __future__ import annotations
-
 import os
+from typing import NamedTuple
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.git import checkout as checkouts
 from sot_tui.git.branches import base_branch, refs
+from sot_tui.git.checkout import Checkout
 from sot_tui.git.decisions import recording
 from sot_tui.git.decisions.decision_file import read_decisions
 from sot_tui.git.decisions.moving import FollowerMove, MoveConflict, MovedTask
@@ -15,10 +14,7 @@ from sot_tui.git.decisions.rejected import RejectedWorkFinder
 from sot_tui.git.merges import dry_run, locking, planning, prompts, uncommitted
 from sot_tui.git.merges.target import list_agents_and_shells_in_checkout
 from sot_tui.git.timed_process import GitReader
-
-if TYPE_CHECKING:
-    from sot_tui.git.checkout import Checkout
-    from sot_tui.git.merges.context import MergeContext
+lazy from sot_tui.git.merges.context import MergeContext
 
 
 class Remedy(NamedTuple):

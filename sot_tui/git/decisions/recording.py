@@ -1,26 +1,20 @@
 """Describes the work that the user decides about, and finds the decision about a checkout again."""
 
-from __future__ import annotations
-
 import os
+from collections.abc import Iterable, Mapping
 from contextlib import closing
+from typing import NamedTuple
 
 from sot_tui.base.errors import SotError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line, short_hash
 from sot_tui.git.branches import base_branch, landed, refs, stacked
-from sot_tui.git.decisions.decisions import DecidedWork
+from sot_tui.git.decisions.decisions import DecidedWork, Decision
 from sot_tui.git.outcomes.folder_ids import ensure_folder_id, read_folder_id
 from sot_tui.git.outcomes.known_repositories import find_former_location
 from sot_tui.git.reviews.objects import ReviewDiffReader
 from sot_tui.git.timed_process import GitReader
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
-
-    from sot_tui.git.changes import GitSnapshot
-    from sot_tui.git.checkout import Checkout
-    from sot_tui.git.decisions.decisions import Decision
+lazy from sot_tui.git.changes import GitSnapshot
+lazy from sot_tui.git.checkout import Checkout
 
 
 def take_snapshot(environ: Mapping[str, str], folder: str) -> GitSnapshot:

@@ -1,20 +1,14 @@
 """Finds the rejected work that a checkout builds on. The phase of a follower and its landing both go by this."""
 
-from __future__ import annotations
-
+from collections.abc import Iterable
 from functools import cached_property
 
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.git import worktrees
 from sot_tui.git.branches import base_branch, landed, refs, stacked
 from sot_tui.git.decisions import recording
 from sot_tui.git.timed_process import GitReader
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from sot_tui.git.checkout import Checkout
-    from sot_tui.git.decisions.decisions import DecidedWork, Decision
+lazy from sot_tui.git.checkout import Checkout
+lazy from sot_tui.git.decisions.decisions import DecidedWork, Decision
 
 
 class RejectedWorkFinder:

@@ -5,16 +5,12 @@ checkout, and `safe.bareRepository=explicit` forbids finding a git folder from i
 `--git-dir` or `--bare` avoids both, but also skips git's check of its owner. So git is asked about a checkout first.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Iterator, Mapping, Sequence
+from typing import NamedTuple
 
 from sot_tui.base import runner
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.git import worktrees
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping, Sequence
 
 REPOSITORY_VARIABLES = ("GIT_DIR", "GIT_WORK_TREE", "GIT_INDEX_FILE", "GIT_COMMON_DIR", "GIT_PREFIX", "GIT_NAMESPACE")
 """Variables that a git hook inherits, which would redirect every command to the hook's repository."""

@@ -1,15 +1,10 @@
 """Picks the line of a failed git command's output that names the cause."""
 
-from __future__ import annotations
-
 import re
+from collections.abc import Iterable, Sequence
 from itertools import takewhile
 
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.git import worktrees
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
 
 _ERROR_PREFIXES = ("fatal: ", "error: ")
 _NOISE = r"\s*$|(remote|hint|warning):\s*$|hint: |[Ww]arning: |(To|From) \S+$|The most similar command"

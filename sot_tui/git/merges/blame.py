@@ -4,20 +4,14 @@ A failure is repeated before halving begins, and again before a task is blamed. 
 fails alone. Each is then tried by itself, since it may be the repair.
 """
 
-from __future__ import annotations
+from collections.abc import Callable
 
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.git.checks.output import pick_failure_line
 from sot_tui.git.merges import dry_run, passed_trees
-from sot_tui.git.merges.context import MergeFailureReason, MergeStoppedError
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.git.merges.context import MergeContext, MergeResult
-    from sot_tui.git.merges.moving import BuiltTask
-    from sot_tui.git.merges.plan import MergePlan
-    from sot_tui.git.merges.workbench import Workbench
+from sot_tui.git.merges.context import MergeContext, MergeFailureReason, MergeResult, MergeStoppedError
+lazy from sot_tui.git.merges.moving import BuiltTask
+lazy from sot_tui.git.merges.plan import MergePlan
+lazy from sot_tui.git.merges.workbench import Workbench
 
 
 def find_first_failure(passed_count: int, count: int, passes: Callable[[int], bool]) -> int | None:

@@ -4,22 +4,16 @@ The plan holds a trial merge. Its tree, `plan.result.tree`, is called the predic
 conflicted. Where sot-tui resolves a file itself, as with a changelog, the build takes the file from that tree.
 """
 
-from __future__ import annotations
+from collections.abc import Sequence
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.git import git
 from sot_tui.git.conflicts.replay import ReplayFault
 from sot_tui.git.merges import dry_run, hooks, inspection, messages, prompts, wording
-from sot_tui.git.merges.context import MergeFailureReason, MergeStoppedError
-from sot_tui.git.merges.plan import MERGE, REBASE, SQUASH
+from sot_tui.git.merges.context import CommandExitAndOutput, MergeFailureReason, MergeStoppedError
+from sot_tui.git.merges.plan import MERGE, REBASE, SQUASH, MergeOptions, MergePlan
 from sot_tui.git.merges.vetting import hook_runner
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.git.merges.context import CommandExitAndOutput
-    from sot_tui.git.merges.plan import MergeOptions, MergePlan
-    from sot_tui.git.merges.scratch import ScratchWorktree
+lazy from sot_tui.git.merges.scratch import ScratchWorktree
 
 
 class BuiltMergeCommit(NamedTuple):

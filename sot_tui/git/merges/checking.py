@@ -1,14 +1,13 @@
 """Runs the project's set-up, check and teardown in the scratch worktree, and finds the cause of a failure."""
 
-from __future__ import annotations
-
 import os
 import re
 from functools import cached_property
+from typing import NamedTuple
+lazy import shutil
 
 from sot_tui.base.clock import format_age
 from sot_tui.base.config import load_config
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import short_hash
 from sot_tui.git import git, project
 from sot_tui.git.checks import totals
@@ -16,15 +15,12 @@ from sot_tui.git.checks.check import PassEvidence
 from sot_tui.git.checks.output import count_skipped_tests, excerpt_failure, pick_failure_line
 from sot_tui.git.checks.steps import keep_only_tests
 from sot_tui.git.merges import prompts
-from sot_tui.git.merges.context import MergeFailureReason, MergeStage, MergeStoppedError
+from sot_tui.git.merges.context import MergeContext, MergeFailureReason, MergeStage, MergeStoppedError
 from sot_tui.git.shell.commands import prepare_command
 from sot_tui.git.working_copy import databases, disposable, isolation, ports, question, shared_changes, teardown
 from sot_tui.git.working_copy.instruction_files import is_for_agents
 from sot_tui.git.worktrees import join_names_with_limit
-
-if TYPE_CHECKING:
-    from sot_tui.git.merges.context import MergeContext
-    from sot_tui.git.merges.scratch import ScratchWorktree
+lazy from sot_tui.git.merges.scratch import ScratchWorktree
 
 _COMMAND_NOT_FOUND = 127
 _KEPT_BYTES = 1 << 20
@@ -197,8 +193,6 @@ class ScratchCommands:
 
     def _run(self, step: MergeFailureReason) -> StepOutcome:
         """Run a step. One that rewrites tracked files, such as a stale lock file, has not passed what would land."""
-        import shutil  # noqa: PLC0415  (slow to import)
-
         top = self._scratch.path
         folder = self._scratch.working_copy.git_folder
         index = {"GIT_INDEX_FILE": shutil.copy2(f"{folder}/index", f"{folder}/index-before")}  # it may run `git add`

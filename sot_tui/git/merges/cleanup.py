@@ -1,25 +1,19 @@
 """Decides whether a merged worktree can be removed. If it can, stops the agents in it and removes it."""
 
-from __future__ import annotations
-
 import os
+from collections.abc import Sequence
 from contextlib import suppress
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.git import git, removal, remove_worktree, worktrees
+from sot_tui.git.git import Repository
 from sot_tui.git.merges.target import list_agents_and_shells_in_checkout
 from sot_tui.git.remove_worktree import NO_CONSENT, RemovalConsent
 from sot_tui.git.working_copy import disposable
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.agents.occupant import AgentOrShellInFolder
-    from sot_tui.comm.home import CommHome
-    from sot_tui.git.git import Repository
-    from sot_tui.git.merges.context import MergeContext
-    from sot_tui.git.worktrees import Worktree
+from sot_tui.git.worktrees import Worktree
+lazy from sot_tui.agents.occupant import AgentOrShellInFolder
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.git.merges.context import MergeContext
 
 
 def predict_reason_to_keep_worktree(

@@ -1,19 +1,14 @@
 """Selects the commits that a merge adds to its target branch, and the commit that the merge is built on."""
 
-from __future__ import annotations
-
 import re
+from collections.abc import Collection
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.git import git
 from sot_tui.git.branches import landed, refs
 from sot_tui.git.merges import dry_run
 from sot_tui.git.timed_process import GitReader
-
-if TYPE_CHECKING:
-    from collections.abc import Collection
-
-    from sot_tui.git.checkout import Checkout
+lazy from sot_tui.git.checkout import Checkout
 
 
 class OwnCommit(NamedTuple):

@@ -1,18 +1,13 @@
 """The callbacks that a merge gets from its caller, and the results that it returns."""
 
-from __future__ import annotations
-
+from collections.abc import Callable, Mapping, Sequence
 from enum import Enum
+from typing import NamedTuple
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.git import project
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping, Sequence
-
-    from sot_tui.agents.occupant import AgentOrShellInFolder
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.agents.occupant import AgentOrShellInFolder
+lazy from sot_tui.comm.home import CommHome
 
 _TAIL_BYTES = 8000
 _TAIL_LINES = 40

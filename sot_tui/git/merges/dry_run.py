@@ -1,19 +1,16 @@
 """Computes a merge without touching any working tree, index or ref. Only git objects are written."""
 
-from __future__ import annotations
-
 import os
 import re
+from collections.abc import Sequence
+from typing import NamedTuple
+lazy from tempfile import TemporaryDirectory
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.git import git, tree_edits
 from sot_tui.git.conflicts import changelog, mechanical
 from sot_tui.git.conflicts.mechanical import LockConflict, MergedTree
 from sot_tui.git.timed_process import GitReader
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
 
 _PLAIN_INDEX = ("-c", "core.sparseCheckout=false", "-c", "core.splitIndex=false")
 _CONFLICT = re.compile(rb"(?ms)^<{7,} \w{40,}[^\n]*\n(.*?)^(?:\|{7,} .*?^)?={7,}\r?\n(.*?)^>{7,} \w{40,}[^\n]*\n")
@@ -154,8 +151,6 @@ def merge_as_git_does(folder: str, onto: str, tip: str) -> MergedTree:
 
 def _merge_in_temporary_index(folder: str, onto: str, tip: str) -> MergedTree:
     """Merge with `git merge-recursive` in an empty temp folder. It follows renames and writes only merged files."""
-    from tempfile import TemporaryDirectory  # noqa: PLC0415  (slow to import)
-
     bases = git.read_output(folder, "merge-base", "--all", onto, tip).split()
     with TemporaryDirectory(prefix="sot-merge-") as scratch:
         empty = f"{scratch}/tree"

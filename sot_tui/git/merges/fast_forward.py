@@ -5,19 +5,14 @@ are first written to a journal file. `undo_interrupted_fast_forward` uses them t
 written, except those that were edited since.
 """
 
-from __future__ import annotations
-
 import fcntl
 import os
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.git import git
 from sot_tui.git.merges import hooks, inspection
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
 
 JOURNAL_FILE = "sot-tui-merge"
 """The file in a checkout's git folder that is empty except while its branch moves.

@@ -4,18 +4,14 @@ Hooks that run after a commit, such as `post-commit`, may push or deploy it. So 
 only in the user's checkout once the target branch has moved.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shlex
+from collections.abc import Iterable, Mapping, Sequence
+from typing import NamedTuple
 
 from sot_tui.base.disk import Disk
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.git import git, project
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping, Sequence
 
 PRE_COMMIT = "pre-commit"
 PRE_MERGE_COMMIT = "pre-merge-commit"

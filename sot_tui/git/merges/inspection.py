@@ -1,16 +1,12 @@
 """Finds defects that git would merge without complaint: conflict markers, lost submodule commits, private files."""
 
-from __future__ import annotations
-
 import os
 import re
+from collections.abc import Sequence
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.git import git
 from sot_tui.git.merges.vetting.private_files import PrivateFile, WrittenFile, find_private_files
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
 
 ABSENT_MODE = "000000"
 SUBMODULE_MODE = "160000"

@@ -5,34 +5,28 @@ tried by the target's hooks and by the check. If either fails, the first task at
 built and tried again without it. The target moves to exactly the commit that passed, unless it has moved meanwhile.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
+from typing import NamedTuple
 
 from sot_tui.base.errors import SotError, describe_error
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.git import git
 from sot_tui.git.branches import landed, stacked
 from sot_tui.git.checks.check import NO_TESTS
 from sot_tui.git.merges import hooks, locking, moving, order, plan as plans, steps, uncommitted, wording
 from sot_tui.git.merges.blame import FailingTargetError, LandingChecks
 from sot_tui.git.merges.build import BuiltMergeCommit
-from sot_tui.git.merges.context import MergeFailureReason, MergeResult, MergeStage, MergeStoppedError
+from sot_tui.git.merges.context import MergeContext, MergeFailureReason, MergeResult, MergeStage, MergeStoppedError
 from sot_tui.git.merges.moving import BuiltTask
 from sot_tui.git.merges.pending import offering
+from sot_tui.git.merges.plan import MergeOptions, MergePlan
 from sot_tui.git.merges.records import log_merge_event
 from sot_tui.git.merges.vetting.hook_blame import LandingHooks
 from sot_tui.git.merges.workbench import Workbench
 from sot_tui.git.outcomes import recording
 from sot_tui.git.pulls.cache import PullRequestCache
 from sot_tui.git.worktrees import join_names_with_limit
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Sequence
-
-    from sot_tui.git.merges.context import MergeContext
-    from sot_tui.git.merges.plan import MergeOptions, MergePlan
 
 _STOPS_ALL = frozenset({MergeFailureReason.CANCELLED, MergeFailureReason.PROJECT})
 

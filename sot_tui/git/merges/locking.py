@@ -1,20 +1,13 @@
 """The lock that lets one merge, undo or check run at a time in a repository."""
 
-from __future__ import annotations
-
 import fcntl
 import os
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
 from sot_tui.base.disk import Disk
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.git.merges import fast_forward
-from sot_tui.git.merges.context import MergeStage
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-
-    from sot_tui.git.merges.context import MergeContext
+from sot_tui.git.merges.context import MergeContext, MergeStage
 
 _POLL_SECS = 0.1
 _WAITING_FILE = "merge-waiting"

@@ -4,21 +4,15 @@ A merge or squash commit gets the messages of the branch's own commits, and at m
 `describe_added_subject` returns. Every plan shows that line, so no other text of a task may be added here.
 """
 
-from __future__ import annotations
-
 import os
 import re
 
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.task_text import make_subject_from_report
 from sot_tui.base.text import sanitize_line
 from sot_tui.git import git, worktrees
 from sot_tui.git.branches.landed import SQUASH_TRAILER
-from sot_tui.git.merges.plan import REBASE
-
-if TYPE_CHECKING:
-    from sot_tui.git.merges.commits import OwnCommit
-    from sot_tui.git.merges.plan import MergeOptions, MergePlan
+from sot_tui.git.merges.plan import REBASE, MergeOptions, MergePlan
+lazy from sot_tui.git.merges.commits import OwnCommit
 
 _CONVENTIONAL_TYPE = re.compile(r"(?P<type>\w+)(?:\([^)]*\))?(?P<breaks>!)?: ")
 """The prefix of a Conventional Commits subject, as in `feat(api)!: drop v1`."""

@@ -6,14 +6,13 @@ Chosen files of the main checkout can also be committed to its own branch. That 
 so the check sees none of the files that are left out. Those keep their edits and their place in the index.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Sequence
 from contextlib import suppress
+from typing import NamedTuple
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.errors import SotError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.git import git, project, worktrees
 from sot_tui.git.branches import base_branch, landed, stacked
 from sot_tui.git.merges import (
@@ -26,14 +25,9 @@ from sot_tui.git.merges import (
     uncommitted,
     wording,
 )
-from sot_tui.git.merges.context import MergeFailureReason, MergeStage, MergeStoppedError
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.git.merges.build import BuiltMergeCommit
-    from sot_tui.git.merges.context import MergeContext
-    from sot_tui.git.merges.plan import MergeOptions, MergePlan
+from sot_tui.git.merges.context import MergeContext, MergeFailureReason, MergeStage, MergeStoppedError
+from sot_tui.git.merges.plan import MergeOptions, MergePlan
+lazy from sot_tui.git.merges.build import BuiltMergeCommit
 
 
 class BuiltTask(NamedTuple):

@@ -1,22 +1,17 @@
 """Puts the tasks of a landing in order, and forecasts which of them land together. No ref or file changes."""
 
-from __future__ import annotations
-
 import os
+from collections.abc import Collection, Mapping, Sequence
+from typing import NamedTuple
 
 from sot_tui.base.errors import SotError, describe_error
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.git import git, worktrees
 from sot_tui.git.branches import stacked
 from sot_tui.git.conflicts.changelog import is_changelog
 from sot_tui.git.merges import dry_run, inspection, planning, wording
 from sot_tui.git.merges.context import MergeFailureReason
 from sot_tui.git.merges.pending.expectation import LandingForecast
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Mapping, Sequence
-
-    from sot_tui.git.merges.plan import MergeOptions, MergePlan
+lazy from sot_tui.git.merges.plan import MergeOptions, MergePlan
 
 
 def order_plans(plans: Sequence[MergePlan]) -> dict[int, MergePlan]:

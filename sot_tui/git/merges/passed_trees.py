@@ -3,18 +3,14 @@
 An agent can write to its repository, so each pass is stored outside it, as a file in `tui/passed/`.
 """
 
-from __future__ import annotations
-
 import os
 import time
 from contextlib import suppress
+lazy import hashlib
 
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from sot_tui.git.merges.plan import MergePlan
+lazy from sot_tui.git.merges.plan import MergePlan
 
 _DURATION = "duration"
 KEEP_DAYS = 7
@@ -23,8 +19,6 @@ _KEEP_SECS = KEEP_DAYS * 86400
 
 
 def _get_path(plan: MergePlan, tree: str) -> str:
-    import hashlib  # noqa: PLC0415  (slow to import)
-
     subject = ascii((plan.common, tree, plan.settings.check_recipe))
     if plan.is_sandboxed:  # a pass with the user's rights says nothing about this
         subject += " confined"

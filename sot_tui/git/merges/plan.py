@@ -1,26 +1,21 @@
 """The plan of a merge, the user's options, and what follows from the two. `planning.py` makes a plan."""
 
-from __future__ import annotations
-
 import os
+from collections.abc import Mapping
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.git import checkout, git, project
 from sot_tui.git.decisions.clearance import Clearance
 from sot_tui.git.earlier_changes import EarlierChanges
+from sot_tui.git.git import Repository
 from sot_tui.git.merges import dry_run, hooks, inspection
 from sot_tui.git.merges.upstream import NO_UPSTREAM, Upstream
 from sot_tui.git.remove_worktree import NO_CONSENT, RemovalConsent
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.agents.occupant import AgentOrShellInFolder
-    from sot_tui.git.conflicts.replay import ReplayFault
-    from sot_tui.git.git import Repository
-    from sot_tui.git.merges.commits import CommitsToMerge
-    from sot_tui.git.pulls.values import CombinedRequest
-    from sot_tui.git.worktrees import Worktree
+lazy from sot_tui.agents.occupant import AgentOrShellInFolder
+lazy from sot_tui.git.conflicts.replay import ReplayFault
+lazy from sot_tui.git.merges.commits import CommitsToMerge
+lazy from sot_tui.git.pulls.values import CombinedRequest
+lazy from sot_tui.git.worktrees import Worktree
 
 MERGE = "merge"
 SQUASH = "squash"

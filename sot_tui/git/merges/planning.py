@@ -3,16 +3,14 @@
 Planning changes no file, index or branch, and runs no hook. The plan is brought up to date just before the merge.
 """
 
-from __future__ import annotations
-
 import os
 import time
+from collections.abc import Collection, Sequence
 from functools import partial
 
-from sot_tui.agents.occupant import name_working_agent
+from sot_tui.agents.occupant import AgentOrShellInFolder, name_working_agent
 from sot_tui.base import processes
 from sot_tui.base.errors import RefusedError, SotError, describe_error
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.git import checkout, copies, git, project, worktree_journal, worktree_state, worktrees
 from sot_tui.git.branches import base_branch, stacked
 from sot_tui.git.branches.refs import is_commit_id
@@ -21,6 +19,7 @@ from sot_tui.git.confinement import marks
 from sot_tui.git.conflicts import replay
 from sot_tui.git.decisions.guard import read_clearance
 from sot_tui.git.earlier_changes import find_earlier_changes
+from sot_tui.git.git import Repository
 from sot_tui.git.left_out_files import LeftOutFiles
 from sot_tui.git.merges import cleanup, dry_run, fast_forward, hooks, inspection, target as targets, uncommitted
 from sot_tui.git.merges.commits import CommitsToMerge, select_commits_to_merge
@@ -30,14 +29,8 @@ from sot_tui.git.merges.vetting import private_files
 from sot_tui.git.pulls.status_text import describe_pull_request_status
 from sot_tui.git.pulls.tracking import PullRequestTracker
 from sot_tui.git.remove_worktree import NO_CONSENT, RemovalConsent
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Sequence
-
-    from sot_tui.agents.occupant import AgentOrShellInFolder
-    from sot_tui.comm.home import CommHome
-    from sot_tui.git.git import Repository
-    from sot_tui.git.worktrees import Worktree
+from sot_tui.git.worktrees import Worktree
+lazy from sot_tui.comm.home import CommHome
 
 PLANNING_THREADS = 4
 _MAX_TARGETS = 200

@@ -3,23 +3,16 @@
 `base/task_text.py` and `screens/results/exchanges.py` tell these prompts from the user's own by their first words.
 """
 
-from __future__ import annotations
-
 import shlex
+from collections.abc import Sequence
 
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.git.conflicts.changelog import is_changelog
-from sot_tui.git.merges.plan import REBASE
+from sot_tui.git.merges.plan import REBASE, MergePlan
 from sot_tui.git.worktrees import join_names_with_limit
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.git.merges.commits import OwnCommit
-    from sot_tui.git.merges.inspection import MergeResultDefects
-    from sot_tui.git.merges.plan import MergePlan
-    from sot_tui.git.merges.vetting.private_files import PrivateFile
+lazy from sot_tui.git.merges.commits import OwnCommit
+lazy from sot_tui.git.merges.inspection import MergeResultDefects
+lazy from sot_tui.git.merges.vetting.private_files import PrivateFile
 
 RETURN_TO_BRANCH = (
     "Your work is on a detached head, so it cannot be merged. Please put it on your branch, without changing any file."

@@ -5,27 +5,22 @@ the target branch contains its commit. Merges that land together have the same `
 goes to the event log, with who asked for it.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Sequence
 from contextlib import suppress
+from typing import NamedTuple
 
-from sot_tui.agents.sessions.turn_mark import TurnMark  # noqa: TC001  (decoding uses it)
+from sot_tui.agents.sessions.turn_mark import TurnMark
 from sot_tui.base import log_file, paths
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.json_file import JsonFile, stored_as
 from sot_tui.base.json_values import encode_value
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
 from sot_tui.git import git
 from sot_tui.git.merges import locking
 from sot_tui.git.merges.context import MergeContext
 from sot_tui.git.outcomes.repository_format import require_known_format
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 MAX_RECORDS = 100
 CLEAN_UP = "clean-up"

@@ -1,24 +1,18 @@
 """Regenerates a merge's conflicting lock files in the scratch worktree, with the project's own tool."""
 
-from __future__ import annotations
-
 import os
 import re
+from collections.abc import Iterator
+lazy from tempfile import TemporaryDirectory
 
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.git import git, tree_edits
 from sot_tui.git.conflicts import mechanical
 from sot_tui.git.merges import inspection, prompts, wording
-from sot_tui.git.merges.context import MergeFailureReason, MergeStoppedError, run_cancellable_command
+from sot_tui.git.merges.context import MergeContext, MergeFailureReason, MergeStoppedError, run_cancellable_command
 from sot_tui.git.shell.commands import prepare_command
 from sot_tui.git.timed_process import GitReader
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from sot_tui.git.merges.context import MergeContext
-    from sot_tui.git.merges.plan import MergePlan
-    from sot_tui.git.merges.scratch import ScratchWorktree
+lazy from sot_tui.git.merges.plan import MergePlan
+lazy from sot_tui.git.merges.scratch import ScratchWorktree
 
 _FORMATS = (
     ("\n[[package]]\n", "\n[[package]]\n", r"(?m)^(?:name|version|source) = .*"),
@@ -81,8 +75,6 @@ def _run_tool(
 
 def _list_drafts(base: str, ours: str, theirs: str) -> Iterator[str]:
     """Yield texts with the versions of both sides, for the tool to start from. From one side alone it would upgrade."""
-    from tempfile import TemporaryDirectory  # noqa: PLC0415  (slow to import)
-
     by_package = merge_package_tables(base, ours, theirs)
     if by_package:
         yield by_package

@@ -6,33 +6,27 @@ worktree, and git commands in a hook or check cannot move the user's branches. U
 repository's merge lock.
 """
 
-from __future__ import annotations
-
 import os
 import re
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property
+lazy import shutil
 
 from sot_tui.agents import catalog
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.git import git, ignored_files, project, side_folders
 from sot_tui.git.confinement.commands import CommandRights, Confinement
 from sot_tui.git.git_commands.building import ask_for_git_folder, build_git_command
 from sot_tui.git.git_commands.failures import describe_failure
 from sot_tui.git.merges import hooks, inspection
-from sot_tui.git.merges.context import run_cancellable_command
+from sot_tui.git.merges.context import CommandExitAndOutput, MergeContext, run_cancellable_command
 from sot_tui.git.side_folders import delete_path
 from sot_tui.git.working_copy import disposable
 from sot_tui.git.working_copy.environment import describe_working_copy
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
-
-    from sot_tui.git.merges.context import CommandExitAndOutput, MergeContext
-    from sot_tui.git.merges.plan import MergePlan
+lazy from sot_tui.git.merges.plan import MergePlan
 
 _KEPT_GIT_FILES = frozenset({"index", "objects", "modules"})
 _SHARED_GIT_FILES = ("info/attributes", "info/exclude", "info/grafts", "rr-cache", "lfs")
@@ -187,8 +181,6 @@ class ScratchWorktree:
         self, *args: str, wanted_hooks: Sequence[hooks.GitHook] = (), variables: Mapping[str, str] | None = None
     ) -> CommandExitAndOutput:
         """Run git as the user would, but only with `wanted_hooks`. `hook_runner.py` prepares the files for those."""
-        import shutil  # noqa: PLC0415  (slow to import)
-
         delete_path(self.hooks_folder)
         hooks.write_hook_wrappers(self.hooks_folder, wanted_hooks)
         argv, environ = build_git_command(

@@ -3,11 +3,10 @@
 Only the commit that the user was shown is merged, and clean-up removes only what the plan listed.
 """
 
-from __future__ import annotations
+from collections.abc import Collection
 
 from sot_tui.agents.occupant import name_working_agent
 from sot_tui.base.errors import SotError, describe_error
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.git import git, project, remove_worktree
 from sot_tui.git.branches.operations import read_operation
 from sot_tui.git.decisions import guard
@@ -21,14 +20,9 @@ from sot_tui.git.merges import (
     uncommitted,
     wording,
 )
-from sot_tui.git.merges.context import MergeFailureReason, MergeStage, MergeStoppedError
-
-if TYPE_CHECKING:
-    from collections.abc import Collection
-
-    from sot_tui.git.merges.context import MergeContext
-    from sot_tui.git.merges.plan import MergeOptions, MergePlan
-    from sot_tui.git.merges.workbench import Workbench
+from sot_tui.git.merges.context import MergeContext, MergeFailureReason, MergeStage, MergeStoppedError
+lazy from sot_tui.git.merges.plan import MergeOptions, MergePlan
+lazy from sot_tui.git.merges.workbench import Workbench
 
 _COMMANDS_CHANGED = "The project's commands have changed. Look again"
 

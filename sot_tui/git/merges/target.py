@@ -1,25 +1,19 @@
 """Finds the folder in which the target branch is checked out, and what would stop git from updating it."""
 
-from __future__ import annotations
-
 import os
+from collections.abc import Collection, Sequence
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.git import git, worktrees
 from sot_tui.git.branches.base_branch import find_branch_under_operation
 from sot_tui.git.branches.operations import read_operation
+from sot_tui.git.git import Repository
 from sot_tui.git.merges import fast_forward
-from sot_tui.git.merges.inspection import ABSENT_MODE, SUBMODULE_MODE
+from sot_tui.git.merges.inspection import ABSENT_MODE, SUBMODULE_MODE, ChangedPath
 from sot_tui.git.untrusted import checkout_guard
 from sot_tui.git.untrusted.values import Remedy
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Sequence
-
-    from sot_tui.agents.occupant import AgentOrShellInFolder
-    from sot_tui.git.git import Repository
-    from sot_tui.git.merges.inspection import ChangedPath
-    from sot_tui.git.worktrees import Worktree
+from sot_tui.git.worktrees import Worktree
+lazy from sot_tui.agents.occupant import AgentOrShellInFolder
 
 _MAX_PATHSPECS = 100
 """Git compares every file with every pathspec, so with more than this it is faster to ask about all files."""

@@ -1,20 +1,18 @@
 """Lists and commits the files that an agent left uncommitted."""
 
-from __future__ import annotations
-
 import os
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import contextmanager, suppress
+from typing import NamedTuple
+lazy import hashlib
+lazy import shutil
+lazy from tempfile import TemporaryDirectory
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.git import git, remove_worktree
 from sot_tui.git.changes import MAX_FILE_BYTES, MAX_FILES
 from sot_tui.git.working_copy import disposable
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Iterator, Sequence
-
-    from sot_tui.git.worktrees import Worktree
+lazy from sot_tui.git.worktrees import Worktree
 
 _VERB_BY_STATUS = dict.fromkeys(("??", "A ", "AM", " A"), "Add") | dict.fromkeys(("D ", " D", "MD"), "Remove")
 
@@ -47,8 +45,6 @@ def read_uncommitted_files(top: str) -> UncommittedFiles:
 
 
 def fingerprint_files(top: str, names: Sequence[str]) -> str:
-    import hashlib  # noqa: PLC0415  (slow to import)
-
     digest = hashlib.sha256()
     for name in names:
         digest.update(os.fsencode(f"{name}\0"))
@@ -143,9 +139,6 @@ def _stage_in_temporary_index(top: str, names: Sequence[str]) -> Iterator[str]:
 
     It stays out of git's folder: `git worktree remove` fails if we write to the folder that it is deleting.
     """
-    import shutil  # noqa: PLC0415  (slow to import)
-    from tempfile import TemporaryDirectory  # noqa: PLC0415  (slow to import)
-
     git_folder = git.read_output(top, "rev-parse", "--absolute-git-dir")
     with TemporaryDirectory(prefix="sot-tui-commit-") as folder:
         index = f"{folder}/index"

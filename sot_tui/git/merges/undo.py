@@ -4,34 +4,28 @@ The target branch returns to its earlier commit, and the merged branches and the
 were removed. The undone commit is saved under a ref, and uncommitted changes in the target's folder are kept.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Sequence
 from contextlib import suppress
+from typing import NamedTuple
 
 from sot_tui.base import paths
 from sot_tui.base.clock import format_time, parse_timestamp
 from sot_tui.base.errors import RefusedError, SotError, describe_error
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.git import copies, git, new_worktree, remove_worktree, worktrees
 from sot_tui.git.branches import base_branch
 from sot_tui.git.branches.refs import find_present_name, is_ancestor
+from sot_tui.git.git import Repository
 from sot_tui.git.merges import fast_forward, hooks, inspection, locking, plan as plans, records, target as targets
-from sot_tui.git.merges.context import MergeFailureReason, MergeResult
+from sot_tui.git.merges.context import MergeContext, MergeFailureReason, MergeResult
 from sot_tui.git.merges.pending.expectation import RESUME_HINT
 from sot_tui.git.merges.records import log_merge_event
 from sot_tui.git.merges.wording import describe_updated_folder
 from sot_tui.git.outcomes import recording
 from sot_tui.git.outcomes.task_records import read_task_records
 from sot_tui.git.timed_process import GitReader
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.agents.occupant import AgentOrShellInFolder
-    from sot_tui.comm.home import CommHome
-    from sot_tui.git.git import Repository
-    from sot_tui.git.merges.context import MergeContext
+lazy from sot_tui.agents.occupant import AgentOrShellInFolder
+lazy from sot_tui.comm.home import CommHome
 
 UNDONE_REFS = "refs/sot-tui/undone"
 """The ref prefix under which the results of undone merges are saved."""

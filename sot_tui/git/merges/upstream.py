@@ -1,10 +1,8 @@
 """Fetches the remote copy of a landing's target, and says how the two stand. Only its remote-tracking ref moves."""
 
-from __future__ import annotations
-
 import threading
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.git import git
 from sot_tui.git.branches import refs, start_point
 from sot_tui.git.pulls import push, remotes

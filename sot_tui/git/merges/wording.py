@@ -1,27 +1,21 @@
 """Describes a merge plan, and what blocks it, for the dashboard and the command line. No I/O."""
 
-from __future__ import annotations
-
 import re
+from collections.abc import Sequence
 from enum import Enum, auto
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.plurals import pluralize
 from sot_tui.git.conflicts.replay import ReplayFault
 from sot_tui.git.merges import prompts
 from sot_tui.git.merges.context import MergeFailureReason, MergeResult
 from sot_tui.git.merges.pending.expectation import NO_COMMITS, NOT_PUSHED
-from sot_tui.git.merges.plan import MERGE, PULL_REQUEST, REBASE, SQUASH, MergeOptions
+from sot_tui.git.merges.plan import MERGE, PULL_REQUEST, REBASE, SQUASH, MergeOptions, MergePlan
 from sot_tui.git.remove_worktree import SQUASHED_REFS
 from sot_tui.git.worktrees import join_names_with_limit
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.git.merges.commits import OwnCommit
-    from sot_tui.git.merges.inspection import MergeResultDefects
-    from sot_tui.git.merges.plan import MergePlan
-    from sot_tui.git.merges.vetting.private_files import PrivateFile
+lazy from sot_tui.git.merges.commits import OwnCommit
+lazy from sot_tui.git.merges.inspection import MergeResultDefects
+lazy from sot_tui.git.merges.vetting.private_files import PrivateFile
 
 NO_IDENTITY = "Git does not know who you are. Set user.name and user.email with git config"
 _VERBS = {SQUASH: ("Squash", "Squashed", "into"), REBASE: ("Rebase", "Rebased", "onto")}

@@ -1,13 +1,12 @@
 """Builds merges one after the other in the scratch worktree, and checks their results there."""
 
-from __future__ import annotations
-
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import contextmanager
+from typing import Self
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.git import git
-from sot_tui.git.checks.check import NO_TESTS
+from sot_tui.git.checks.check import NO_TESTS, PassEvidence
 from sot_tui.git.merges import dry_run, hooks, inspection, locking, passed_trees, prompts, relocking, uncommitted
 from sot_tui.git.merges.build import (
     BuiltMergeCommit,
@@ -16,22 +15,20 @@ from sot_tui.git.merges.build import (
     list_hooks_of_build,
     raise_if_unfit,
 )
-from sot_tui.git.merges.checking import ScratchCommands
-from sot_tui.git.merges.context import CommandExitAndOutput, MergeFailureReason, MergeStage, MergeStoppedError
+from sot_tui.git.merges.checking import ScratchCommands, StepOutcome
+from sot_tui.git.merges.context import (
+    CommandExitAndOutput,
+    MergeContext,
+    MergeFailureReason,
+    MergeStage,
+    MergeStoppedError,
+)
 from sot_tui.git.merges.scratch import ScratchWorktree
 from sot_tui.git.merges.vetting import hook_runner, hook_verdict
 from sot_tui.git.merges.vetting.hook_runner import build_commit_refused_error
+from sot_tui.git.merges.vetting.hook_verdict import HookEdits, WholeChange
 from sot_tui.git.worktrees import join_names_with_limit
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Iterator, Sequence
-    from typing import Self
-
-    from sot_tui.git.checks.check import PassEvidence
-    from sot_tui.git.merges.checking import StepOutcome
-    from sot_tui.git.merges.context import MergeContext
-    from sot_tui.git.merges.plan import MergeOptions, MergePlan
-    from sot_tui.git.merges.vetting.hook_verdict import HookEdits, WholeChange
+lazy from sot_tui.git.merges.plan import MergeOptions, MergePlan
 
 
 class Workbench:

@@ -1,18 +1,13 @@
 """Asks git whether a recorded task's work is in its target, also after its folder and its branch are gone."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from functools import cached_property
 
 from sot_tui.base.errors import UnreadableError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.git import tree_edits, worktrees
 from sot_tui.git.branches import base_branch, landed, refs
 from sot_tui.git.timed_process import GitReader
-
-if TYPE_CHECKING:
-    from sot_tui.git.outcomes.task_records import TaskRecord
+lazy from sot_tui.git.outcomes.task_records import TaskRecord
 
 
 def get_origin(record: TaskRecord) -> worktrees.WorktreeOrigin:

@@ -1,21 +1,16 @@
 """Reads a worktree's work as one commit. Its branch, index and files stay as they are, and ignored files stay out."""
 
-from __future__ import annotations
-
 import os
 import re
+from collections.abc import Sequence
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.git import git, tree_edits
 from sot_tui.git.branches import landed, stacked
 from sot_tui.git.merges import uncommitted
 from sot_tui.git.timed_process import GitReader
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.git.checkout import Checkout
-    from sot_tui.git.outcomes.task_records import TaskRecord
+lazy from sot_tui.git.checkout import Checkout
+lazy from sot_tui.git.outcomes.task_records import TaskRecord
 
 _LOGGED_COMMIT = re.compile(r"/(\d+)\0\n((?:[^/\0][^\0]*\0)*)")
 """A commit as `list_committed_files` asks for it: a slash and its time, and then its paths, each ended by NUL."""

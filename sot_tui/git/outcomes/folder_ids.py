@@ -4,8 +4,6 @@ Unlike a path or a file's time, it stays the same through a move, a backup and a
 agent can write it, so an id alone must never allow anything.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from contextlib import suppress

@@ -3,25 +3,19 @@
 A settled task is not judged again. Only a reset in its target's reflog can call a landing into question.
 """
 
-from __future__ import annotations
-
 import os
 import time
 from contextlib import suppress
 from enum import Enum, auto
 
 from sot_tui.base.errors import SotError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.git import worktrees
 from sot_tui.git.branches.resets import Reset, read_resets
 from sot_tui.git.outcomes import recording
 from sot_tui.git.outcomes.arrival import WorkArrival
 from sot_tui.git.outcomes.folder_ids import read_folder_id
-from sot_tui.git.outcomes.task_records import Outcome, edit_task_records, read_task_records
+from sot_tui.git.outcomes.task_records import Outcome, TaskRecord, TaskRecords, edit_task_records, read_task_records
 from sot_tui.git.timed_process import GitReader
-
-if TYPE_CHECKING:
-    from sot_tui.git.outcomes.task_records import TaskRecord, TaskRecords
 
 _judged_resets: set[tuple[str, Reset]] = set()
 """Each reset whose effect this process has recorded, with its repository."""

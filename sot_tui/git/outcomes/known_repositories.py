@@ -4,23 +4,16 @@ It tells where to look for the records of tasks whose folders are gone, and that
 when its repository cannot be seen, since that may only be on a disk that is not mounted.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Mapping
 from contextlib import suppress
 
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.json_file import JsonFile, stored_as
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.git.outcomes.folder_ids import ensure_folder_id, make_id, read_folder_id, write_folder_id
-from sot_tui.git.outcomes.task_records import read_task_records
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.git.outcomes.task_records import TaskRecords
+from sot_tui.git.outcomes.task_records import TaskRecords, read_task_records
 
 
 def _open_file(environ: Mapping[str, str]) -> JsonFile:

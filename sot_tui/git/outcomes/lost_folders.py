@@ -4,25 +4,19 @@ Its last finished turn is under a ref (`turn_refs.py`). Ignored files are not, s
 If no engine saw a turn, its branch is all there is (`unrecorded.py`).
 """
 
-from __future__ import annotations
-
 import os
 import shlex
 from contextlib import suppress
 
 from sot_tui.base.errors import RefusedError, SotError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.git import git, new_worktree, side_folders, tree_edits, worktrees
 from sot_tui.git.branches import base_branch, refs
 from sot_tui.git.outcomes import judging, recording, turn_refs, unrecorded
 from sot_tui.git.outcomes.arrival import WorkArrival, get_origin
 from sot_tui.git.outcomes.folder_ids import read_folder_id, write_folder_id
 from sot_tui.git.outcomes.known_repositories import find_records_of_folder
-from sot_tui.git.outcomes.task_records import Outcome, edit_task_records, read_task_records
+from sot_tui.git.outcomes.task_records import Outcome, TaskRecord, TaskRecords, edit_task_records, read_task_records
 from sot_tui.git.timed_process import GitReader
-
-if TYPE_CHECKING:
-    from sot_tui.git.outcomes.task_records import TaskRecord, TaskRecords
 
 
 def is_lost(records: TaskRecords, record: TaskRecord) -> bool:

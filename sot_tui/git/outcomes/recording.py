@@ -4,30 +4,23 @@ Its refs are deleted only after the record says that it has landed, or once they
 The functions block, and raise SotError or OSError.
 """
 
-from __future__ import annotations
-
 import os
 import time
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
+from typing import NamedTuple
 
 from sot_tui.base.errors import SotError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
 from sot_tui.git import checkout as checkouts, git, worktrees
 from sot_tui.git.branches import base_branch
+from sot_tui.git.checkout import Checkout
 from sot_tui.git.merges import uncommitted
 from sot_tui.git.outcomes import turn_refs
 from sot_tui.git.outcomes.arrival import WorkArrival
-from sot_tui.git.outcomes.current_work import list_committed_files, read_current_work
+from sot_tui.git.outcomes.current_work import CurrentWork, list_committed_files, read_current_work
 from sot_tui.git.outcomes.folder_ids import ensure_folder_id, make_id, read_folder_id, write_folder_id
-from sot_tui.git.outcomes.task_records import Outcome, TaskRecord, edit_task_records, read_task_records
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
-
-    from sot_tui.git.checkout import Checkout
-    from sot_tui.git.outcomes.current_work import CurrentWork
-    from sot_tui.git.outcomes.task_records import RecordEditor
+from sot_tui.git.outcomes.task_records import Outcome, RecordEditor, TaskRecord, edit_task_records, read_task_records
 
 _TITLE_CHARS = 200
 _MAX_LISTED_FILES = 300

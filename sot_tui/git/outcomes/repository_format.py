@@ -1,7 +1,5 @@
 """The format of a repository's records: `sot-tui/format.json` in its git folder, which `migrations/` writes."""
 
-from __future__ import annotations
-
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.json_file import JsonFile, NewerFormatError, require_supported_format

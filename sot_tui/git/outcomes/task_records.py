@@ -7,23 +7,19 @@ Agents can write there, so a record is history and untrusted: it never allows an
 reported and kept as it is, and the others still count.
 """
 
-from __future__ import annotations
-
 import fcntl
 import json
 import os
 import re
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from enum import Enum
+from typing import NamedTuple
 
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.json_values import decode_stored, encode_value
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.git.outcomes.repository_format import require_known_format
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping, Sequence
 
 _MAX_FILE_BYTES = 1 << 29
 _HEX = re.compile(r"[0-9a-f]{8,64}")

@@ -3,14 +3,9 @@
 Git pushes and fetches none of them, unless it is told to mirror all refs. The functions raise RefusedError.
 """
 
-from __future__ import annotations
-
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.git import git, worktrees
 from sot_tui.git.merges import hooks
-
-if TYPE_CHECKING:
-    from sot_tui.git.outcomes.task_records import TaskRecord
+lazy from sot_tui.git.outcomes.task_records import TaskRecord
 
 TURN_REFS = "refs/sot-tui/turns"
 LASTING_REFS = (f"--exclude={TURN_REFS}/*", "--glob=refs/sot-tui/*")

@@ -4,23 +4,17 @@ Until it is pruned, git lists the worktree with its branch, and its git folder h
 branch `wt/NAME` is left. The folder is then the usual one for that name, and the base is worked out from the history.
 """
 
-from __future__ import annotations
-
 import os
 import time
 
 from sot_tui.base import paths
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.git import git, worktree_journal, worktrees
 from sot_tui.git.branches import base_branch, refs
 from sot_tui.git.outcomes.arrival import WorkArrival
 from sot_tui.git.outcomes.folder_ids import ensure_folder_id, make_id
 from sot_tui.git.outcomes.known_repositories import read_known_repositories, remember_repository
-from sot_tui.git.outcomes.task_records import Outcome, TaskRecord, edit_task_records
+from sot_tui.git.outcomes.task_records import Outcome, TaskRecord, TaskRecords, edit_task_records
 from sot_tui.git.timed_process import GitReader
-
-if TYPE_CHECKING:
-    from sot_tui.git.outcomes.task_records import TaskRecords
 
 
 def locate(folder: str, likely: str | None) -> tuple[str, str] | None:

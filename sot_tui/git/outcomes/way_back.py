@@ -3,26 +3,20 @@
 It writes nothing, and gives no advice that would be refused, as for a task that was merged before its folder went.
 """
 
-from __future__ import annotations
-
 import os
 import shlex
+from collections.abc import Collection
 from contextlib import suppress
+from typing import NamedTuple
 
 from sot_tui.base import paths
 from sot_tui.base.errors import SotError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
 from sot_tui.git import git, worktrees
 from sot_tui.git.outcomes import lost_folders, unrecorded
 from sot_tui.git.outcomes.arrival import WorkArrival
 from sot_tui.git.outcomes.known_repositories import find_records_of_folder
-from sot_tui.git.outcomes.task_records import read_task_records
-
-if TYPE_CHECKING:
-    from collections.abc import Collection
-
-    from sot_tui.git.outcomes.task_records import TaskRecord, TaskRecords
+from sot_tui.git.outcomes.task_records import TaskRecord, TaskRecords, read_task_records
 
 
 class WayBack(NamedTuple):

@@ -3,9 +3,8 @@
 A forge's "merged" is about the request's branch, from which a colleague may have taken the task out.
 """
 
-from __future__ import annotations
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.git import git
 from sot_tui.git.merges import dry_run
 from sot_tui.git.timed_process import GitReader

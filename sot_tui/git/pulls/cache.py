@@ -3,15 +3,14 @@
 The combined pull requests that are under way are here too, on whatever forge.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from typing import Any, NamedTuple
 
 from sot_tui.base import paths
 from sot_tui.base.json_file import DamagedFileError, JsonFile
 from sot_tui.base.json_values import decode_stored, encode_value
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.git.pulls.values import (
     CLOSED,
     CombinedRequest,
@@ -21,12 +20,7 @@ from sot_tui.git.pulls.values import (
     PullRequestStatus,
     ReturnedTask,
 )
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Iterator, Mapping, Sequence
-    from typing import Any
-
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 EXPIRY_S = 30 * 86400
 """A repository is forgotten when nothing has been asked about it for this long."""

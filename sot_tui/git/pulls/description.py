@@ -1,21 +1,16 @@
 """Suggests a pull request's title and body from the agent's conversation, its commits and the repository's template."""
 
-from __future__ import annotations
-
 import re
+from collections.abc import Sequence
+from typing import NamedTuple
 
 from sot_tui.agents.transcripts.reading import entries, logs
 from sot_tui.agents.transcripts.summaries.wording import markdown_to_one_line
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line, sanitize_lines
 from sot_tui.comm.report_line import put_headline_first
 from sot_tui.git import git
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.agents.sessions.session import Session
-    from sot_tui.git.pulls.push import CommitSummary
+lazy from sot_tui.agents.sessions.session import Session
+lazy from sot_tui.git.pulls.push import CommitSummary
 
 MAX_TITLE_CHARS = 256
 MAX_BODY_CHARS = 65_536

@@ -4,25 +4,19 @@ Other people wrote this text. Every line of it, names included, is sanitized and
 can pass for the user's own words. Nothing here sends anything.
 """
 
-from __future__ import annotations
-
 import re
 import unicodedata
+from collections.abc import Iterable
+from typing import NamedTuple
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import is_spelling_joiner, sanitize_line
 from sot_tui.git import gh, project
 from sot_tui.git.pulls import remotes
-from sot_tui.git.pulls.values import CHANGE_REQUEST, FAILED_CHECK
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from sot_tui.git.checkout import Checkout
-    from sot_tui.git.pulls.query import FeedbackItem
-    from sot_tui.git.pulls.tracking import PullRequestTracker
-    from sot_tui.git.pulls.values import GitHubRepository
+from sot_tui.git.pulls.values import CHANGE_REQUEST, FAILED_CHECK, GitHubRepository
+lazy from sot_tui.git.checkout import Checkout
+lazy from sot_tui.git.pulls.query import FeedbackItem
+lazy from sot_tui.git.pulls.tracking import PullRequestTracker
 
 MAX_PROMPT_CHARS = 40_000
 MAX_LOGS = 5

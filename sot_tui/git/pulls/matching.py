@@ -1,15 +1,10 @@
 """Decides which pull request belongs to a checkout. Branch names get reused, so a match also needs a shared commit."""
 
-from __future__ import annotations
+from collections.abc import Sequence
 
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.git import git
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.git.checkout import Checkout
-    from sot_tui.git.pulls.values import PullRequest
+lazy from sot_tui.git.checkout import Checkout
+lazy from sot_tui.git.pulls.values import PullRequest
 
 _MAX_COMMITS = 2000
 

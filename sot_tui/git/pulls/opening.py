@@ -1,17 +1,11 @@
 """Opens a pull request on GitHub for a branch that has been pushed."""
 
-from __future__ import annotations
-
 import re
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.git import gh
-from sot_tui.git.pulls.values import DRAFT, OPEN
-
-if TYPE_CHECKING:
-    from sot_tui.git.pulls.description import PullRequestText
-    from sot_tui.git.pulls.values import GitHubRepository, PullRequest
+from sot_tui.git.pulls.values import DRAFT, OPEN, GitHubRepository, PullRequest
+lazy from sot_tui.git.pulls.description import PullRequestText
 
 WRITE_TIMEOUT_S = 90
 

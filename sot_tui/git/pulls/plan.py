@@ -3,17 +3,17 @@
 Planning asks GitHub and the remotes, and changes no file or branch. It is repeated just before the step is taken.
 """
 
-from __future__ import annotations
-
 import os
 import shlex
+from collections.abc import Iterable, Sequence
 from enum import Enum
 from itertools import count
+from typing import NamedTuple
 
 from sot_tui.base.errors import RefusedError, SotError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.git import checkout as checkouts, gh, git, ignored_files, project, worktrees
 from sot_tui.git.branches.stray_work import list_stray_work
+from sot_tui.git.checkout import Checkout
 from sot_tui.git.conflicts import rebasing
 from sot_tui.git.decisions.clearance import Clearance
 from sot_tui.git.decisions.guard import read_clearance, read_rejection
@@ -23,16 +23,10 @@ from sot_tui.git.merges.wording import describe_private_files
 from sot_tui.git.pulls import description, matching, push, remotes, tracking
 from sot_tui.git.pulls.description import ConversationSummary, PullRequestText
 from sot_tui.git.pulls.tracking import PullRequestTracker
-from sot_tui.git.pulls.values import DRAFT, MERGED, REVIEW_REQUIRED, GitHubRepository
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
-
-    from sot_tui.agents.occupant import AgentOrShellInFolder
-    from sot_tui.comm.home import CommHome
-    from sot_tui.git.checkout import Checkout
-    from sot_tui.git.pulls.query import GitHubReply
-    from sot_tui.git.pulls.values import CombinedRequest, PullRequest
+from sot_tui.git.pulls.values import DRAFT, MERGED, REVIEW_REQUIRED, CombinedRequest, GitHubRepository, PullRequest
+lazy from sot_tui.agents.occupant import AgentOrShellInFolder
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.git.pulls.query import GitHubReply
 
 
 class PullRequestStep(Enum):

@@ -4,24 +4,19 @@ The remote is asked for its refs each time, because remote-tracking branches can
 Planning may download objects, but changes no ref. A push names a commit, not a branch, so later commits stay local.
 """
 
-from __future__ import annotations
-
 import os
 import re
+from collections.abc import Collection, Iterable
+from typing import NamedTuple
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.git import checkout as checkouts, git, project, timed_process, worktrees
 from sot_tui.git.branches import refs
+from sot_tui.git.checkout import Checkout
 from sot_tui.git.git_commands.building import build_git_command
 from sot_tui.git.pulls import matching
 from sot_tui.git.pulls.shared_branch import describe_others_work
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Iterable
-
-    from sot_tui.git.checkout import Checkout
-    from sot_tui.git.pulls.remotes import GitRemote
+lazy from sot_tui.git.pulls.remotes import GitRemote
 
 _NETWORK_TIMEOUT_S = 120
 _MAX_FETCHED_REFS = 500

@@ -4,12 +4,11 @@
 page of each list, and a one-sentence note tells the user what was left out.
 """
 
-from __future__ import annotations
-
 import json
+from collections.abc import Collection, Iterator
+from typing import Any, NamedTuple
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.git import gh
 from sot_tui.git.pulls.values import (
     APPROVED,
@@ -19,14 +18,9 @@ from sot_tui.git.pulls.values import (
     DRAFT,
     FAILED_CHECK,
     OPEN,
+    GitHubRepository,
     PullRequest,
 )
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Iterator
-    from typing import Any
-
-    from sot_tui.git.pulls.values import GitHubRepository
 
 MAX_PER_BRANCH = 10
 """How many of the most recently updated pull requests with one branch name are read."""

@@ -4,14 +4,12 @@ The order of preference is gh's: `gh repo set-default`, then the remotes `upstre
 counts as GitHub only if it is github.com, `GH_HOST` or one that gh is signed in to, so no other server gets a token.
 """
 
-from __future__ import annotations
-
 import os
 import re
+from typing import NamedTuple
 
 from sot_tui.base import runner
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.git import gh, git
 from sot_tui.git.pulls.values import GitHubRepository
 

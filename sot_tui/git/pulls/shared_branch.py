@@ -3,17 +3,13 @@
 That button merges or rebases, and so can a colleague who resolves a conflict. Only the files show the difference.
 """
 
-from __future__ import annotations
+from collections.abc import Sequence
 
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.git import git
 from sot_tui.git.branches import refs
 from sot_tui.git.merges import dry_run
 from sot_tui.git.timed_process import GitReader
 from sot_tui.git.worktrees import join_names_with_limit
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
 
 
 def describe_others_work(folder: str, tip: str, pushed: str, kept: Sequence[str], replacement: str) -> str | None:

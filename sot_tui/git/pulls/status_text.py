@@ -1,14 +1,16 @@
 """Formats a pull request's status as text and as JSON, for the dashboard and the commands. No I/O."""
 
-from __future__ import annotations
-
 from sot_tui.base.clock import format_age, format_timestamp
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.plurals import pluralize
-from sot_tui.git.pulls.values import APPROVED, CHANGE_REQUEST, CHANGES_REQUESTED, COMMENT, FAILED_CHECK
-
-if TYPE_CHECKING:
-    from sot_tui.git.pulls.values import PullRequest, PullRequestStatus
+from sot_tui.git.pulls.values import (
+    APPROVED,
+    CHANGE_REQUEST,
+    CHANGES_REQUESTED,
+    COMMENT,
+    FAILED_CHECK,
+    PullRequest,
+    PullRequestStatus,
+)
 
 _DOCUMENTED_JSON_KEYS = ("number", "url", "state", "branch", "head", "passed", "running")
 

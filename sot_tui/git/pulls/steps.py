@@ -3,28 +3,29 @@
 Only the commits that the user was shown are pushed or merged, and clean-up removes only what the plan listed.
 """
 
-from __future__ import annotations
-
 import re
 from contextlib import suppress
+from typing import NamedTuple
+lazy import hashlib
 
 from sot_tui.base.errors import RefusedError, SotError, describe_error
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.git import gh, remove_worktree
 from sot_tui.git.branches.landed import SQUASHED_REFS
 from sot_tui.git.merges import cleanup, workbench
-from sot_tui.git.merges.context import MergeFailureReason, MergeResult, MergeStage, MergeStoppedError
+from sot_tui.git.merges.context import MergeContext, MergeFailureReason, MergeResult, MergeStage, MergeStoppedError
 from sot_tui.git.merges.records import log_merge_event
 from sot_tui.git.merges.vetting.hook_verdict import WholeChange
 from sot_tui.git.pulls import description, feedback, opening, push, remotes, wording
-from sot_tui.git.pulls.plan import PUSHING_STEPS, PullRequestStep, plan_clean_up_after_merge, plan_pull_request
+from sot_tui.git.pulls.plan import (
+    PUSHING_STEPS,
+    PullRequestPlan,
+    PullRequestStep,
+    plan_clean_up_after_merge,
+    plan_pull_request,
+)
 from sot_tui.git.pulls.tracking import PullRequestTracker
 from sot_tui.git.pulls.values import FAILED_CHECK, MERGED, PullRequest
-
-if TYPE_CHECKING:
-    from sot_tui.git.merges.context import MergeContext
-    from sot_tui.git.merges.plan import MergePlan
-    from sot_tui.git.pulls.plan import PullRequestPlan
+lazy from sot_tui.git.merges.plan import MergePlan
 
 _GH_DECORATION = re.compile(r"^(?:X|GraphQL:|Message:) |, Locations: .*")
 """What gh puts around GitHub's error message, such as `GraphQL: ` or `, Locations: [...]`."""
@@ -48,8 +49,6 @@ class PullRequestOptions(NamedTuple):
 
 def compute_plan_fingerprint(plan: PullRequestPlan) -> str:
     """Return a hash of the parts of a pull request plan that the user confirms, to detect a later change."""
-    import hashlib  # noqa: PLC0415  (slow to import)
-
     pull = plan.pull
     removal = plan.removal
     commands = (plan.checking.settings.setup, plan.checking.settings.check) if plan.checking else None

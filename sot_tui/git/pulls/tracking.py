@@ -8,27 +8,24 @@ content differs when a reviewer's suggestion or a conflict resolution was added 
 `branches.landed` decides whether the base branch still contains the work.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Collection, Iterable, Mapping
 from contextlib import suppress
 
 from sot_tui.base.errors import RefusedError, SotError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.git import checkout as checkouts, gh, git
 from sot_tui.git.branches.landed import SERVER_MERGE_REFS
+from sot_tui.git.checkout import Checkout
 from sot_tui.git.pulls import matching, query, remotes
 from sot_tui.git.pulls.arrival import SentChange
-from sot_tui.git.pulls.cache import CachedRepositoryPullRequests, FolderPullRequestLink, PullRequestCache
-from sot_tui.git.pulls.values import MERGED, NO_PULL_REQUEST, GitHubRepository, PullRequestStatus
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Iterable, Mapping
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.git.checkout import Checkout
-    from sot_tui.git.pulls.cache import PullRequestCacheContents
-    from sot_tui.git.pulls.values import PullRequest
+from sot_tui.git.pulls.cache import (
+    CachedRepositoryPullRequests,
+    FolderPullRequestLink,
+    PullRequestCache,
+    PullRequestCacheContents,
+)
+from sot_tui.git.pulls.values import MERGED, NO_PULL_REQUEST, GitHubRepository, PullRequest, PullRequestStatus
+lazy from sot_tui.comm.home import CommHome
 
 POLL_INTERVAL_S = 60
 RATE_LIMITED_INTERVAL_S = 900

@@ -1,9 +1,8 @@
 """Immutable descriptions of pull requests and GitHub repositories. All text from a forge is untrusted."""
 
-from __future__ import annotations
+from typing import NamedTuple
 
-from sot_tui.agents.sessions.turn_mark import TurnMark  # noqa: TC001  (decoding uses it)
-from sot_tui.base.light_typing import NamedTuple
+from sot_tui.agents.sessions.turn_mark import TurnMark
 
 OPEN = "open"
 DRAFT = "draft"

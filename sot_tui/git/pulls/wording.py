@@ -1,20 +1,13 @@
 """Describes a pull request plan for the dashboard and the command line. No I/O."""
 
-from __future__ import annotations
+from collections.abc import Sequence
 
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.plurals import pluralize
 from sot_tui.git.branches.landed import SQUASHED_REFS
 from sot_tui.git.merges.wording import WHY_KEPT
 from sot_tui.git.pulls import status_text
-from sot_tui.git.pulls.plan import PUSH_JUDGING_HOOKS, PUSHING_STEPS, PullRequestStep
-from sot_tui.git.pulls.push import hide_credentials
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.git.pulls.plan import PullRequestPlan
-    from sot_tui.git.pulls.push import CommitSummary, PushPlan
+from sot_tui.git.pulls.plan import PUSH_JUDGING_HOOKS, PUSHING_STEPS, PullRequestPlan, PullRequestStep
+from sot_tui.git.pulls.push import CommitSummary, PushPlan, hide_credentials
 
 _TITLES = {
     PullRequestStep.OPEN: "Pull request from {branch} into {base}",

@@ -1,16 +1,12 @@
 """Creates review comments, places them in a diff, and formats them as a message. No I/O."""
 
-from __future__ import annotations
-
 import time
+from collections.abc import Sequence
+lazy from difflib import SequenceMatcher
 
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line, sanitize_lines
 from sot_tui.git import diff
 from sot_tui.git.reviews.values import ReviewComment
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
 
 _MAX_QUOTED_LINES = 40
 _MAX_QUOTED_CHARS = 500
@@ -61,8 +57,6 @@ def move_comment(comment: ReviewComment, earlier: Sequence[str], lines: Sequence
         )
         number = min(matches, key=lambda line_number: abs(line_number - comment.last), default=0)
         return (max(1, number - comment.last + comment.first), number) if number else None
-    from difflib import SequenceMatcher  # noqa: PLC0415  (slow to import)
-
     blocks = SequenceMatcher(None, earlier, lines).get_opcodes()
 
     def move(number: int) -> int:

@@ -4,30 +4,25 @@ The objects are kept outside the repository, so that a later review can compare 
 worktree go with it, and all others are in `tui/reviews/objects/`. A read-only dashboard uses a temporary folder.
 """
 
-from __future__ import annotations
-
 import os
 import threading
 import time
+from collections.abc import Callable, Mapping
 from contextlib import suppress
+lazy import tempfile
+lazy from tempfile import TemporaryDirectory
 
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.git import changes, diff, git, side_folders, tree_edits
+from sot_tui.git.changes import GitSnapshot
 from sot_tui.git.reviews import views
 from sot_tui.git.reviews.store import reviews_folder
 from sot_tui.git.timed_process import GitReader
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-    from tempfile import TemporaryDirectory
-
-    from sot_tui.git.changes import GitSnapshot
-    from sot_tui.git.checkout import Checkout
-    from sot_tui.git.reviews.values import DiffRange, ReviewDiff, ReviewedVersion
-    from sot_tui.git.status import ChangedFile
+lazy from sot_tui.git.checkout import Checkout
+lazy from sot_tui.git.reviews.values import DiffRange, ReviewDiff, ReviewedVersion
+lazy from sot_tui.git.status import ChangedFile
 
 _OBJECT_EXPIRY_S = 30 * 86400
 _EXPORT_TIMEOUT_S = 600
@@ -116,8 +111,6 @@ class ReviewDiffReader:
 
     def _choose_object_folder(self, folder: str) -> str:
         """Create and return the folder for new objects: the stored one if it is writable, or else a temporary one."""
-        import tempfile  # noqa: PLC0415  (slow to import)
-
         if self._may_write:
             stored = self._get_stored_folder(folder)
             with suppress(OSError):  # the user learns of a disk error on saving a comment or a mark

@@ -5,33 +5,30 @@ the project's settings, hooks or MCP servers, which the work under review may ha
 are in neither the copy nor the diff. Its answer is untrusted, and becomes draft comments.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import time
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import closing, suppress
+from typing import Any, BinaryIO, NamedTuple
+lazy import shutil
+lazy import signal
+lazy import subprocess
+lazy from tempfile import TemporaryFile
 
 from sot_tui.agents import catalog
 from sot_tui.agents.project_rules import AgentInProject, DeniedFiles
 from sot_tui.agents.reviewers import REVIEWERS, ReviewerStart
 from sot_tui.base import runner
 from sot_tui.base.errors import RefusedError, SotError, describe_error
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line, sanitize_lines
 from sot_tui.git import diff, summary
 from sot_tui.git.project_environment import find_checkout_above
 from sot_tui.git.reviews.comments import create_empty_comment
 from sot_tui.git.reviews.objects import ReviewDiffReader
-from sot_tui.git.reviews.values import DiffRange, ReviewComment, ReviewedVersion
+from sot_tui.git.reviews.values import DiffRange, FileDiff, ReviewComment, ReviewedVersion
 from sot_tui.git.working_copy.environment import find_working_copy
 from sot_tui.git.worktrees import join_names_with_limit
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping, Sequence
-    from typing import Any, BinaryIO
-
-    from sot_tui.git.reviews.values import FileDiff
 
 SNAPSHOT_FOLDER = "snapshot"
 DIFF_FILE = "changes.diff"
@@ -165,8 +162,6 @@ class ReviewResult(NamedTuple):
 
 def run_review(task: ReviewTask, raise_if_cancelled: Callable[[], object]) -> ReviewResult:
     """Copy the work, have the reviewer read it, and delete the copy. Failures are returned in the result."""
-    import shutil  # noqa: PLC0415  (slow to import)
-
     name = catalog.get_agent_definition(task.reviewer).name
     copy = f"{task.scratch}/{SNAPSHOT_FOLDER}"
     version = ""
@@ -216,8 +211,6 @@ def _ask_reviewer(
     task: ReviewTask, agent: AgentInProject, patch: str, raise_if_cancelled: Callable[[], object]
 ) -> object:
     """Run the reviewer on the copy, and return its answer, which is not validated yet. Raises RefusedError."""
-    from tempfile import TemporaryFile  # noqa: PLC0415  (slow to import)
-
     reviewer = REVIEWERS[task.reviewer]
     schema_path = f"{task.scratch}/schema.json"
     for path, text in ((schema_path, json.dumps(SCHEMA)), (f"{task.scratch}/{DIFF_FILE}", patch)):
@@ -247,9 +240,6 @@ def _run_until_exit(
 
     Raises RefusedError if it takes too long or prints too much. Its process group is always ended afterwards.
     """
-    import signal  # noqa: PLC0415  (slow to import)
-    import subprocess  # noqa: PLC0415  (as above)
-
     environ = {**os.environ, **dict(REVIEWERS[task.reviewer].environment), "PWD": task.scratch}
     deadline = time.monotonic() + TIMEOUT_SECS
     with subprocess.Popen(

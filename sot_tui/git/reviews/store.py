@@ -4,26 +4,21 @@ Each review is a folder in `tui/reviews/`, and each comment a separate file in i
 it is about, so that a later worktree at the same path does not inherit it.
 """
 
-from __future__ import annotations
-
 import os
 import time
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from typing import NamedTuple
 
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError, UnreadableError
 from sot_tui.base.json_file import JsonFile, stored_as
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import short_hash
 from sot_tui.git import git
 from sot_tui.git.outcomes.folder_ids import ensure_folder_id, read_folder_id
 from sot_tui.git.outcomes.task_records import read_task_records
 from sot_tui.git.reviews.values import ReviewComment, ReviewedVersion
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
-
 
 MAX_VIEWED_MARKS = 10_000
 _SEEN = "seen.json"

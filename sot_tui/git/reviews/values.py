@@ -1,11 +1,9 @@
 """The data types of a code review, which are sent between a dashboard and the engine that runs git."""
 
-from __future__ import annotations
-
 from enum import Enum
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import NamedTuple
-from sot_tui.git.status import ChangedFile  # noqa: TC001  (decoding from JSON uses the annotations)
+from sot_tui.git.status import ChangedFile
 
 
 class DiffRange(Enum):

@@ -5,27 +5,19 @@ changes. To avoid that, the version that the user saw is merged with the newer b
 shows only the agent's own changes, including anything that it dropped while resolving a conflict.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Sequence
 
 from sot_tui.base.errors import UnreadableError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import short_hash
 from sot_tui.git import changes, diff, tree_edits
+from sot_tui.git.changes import GitSnapshot
 from sot_tui.git.checks.changed_tests import is_test_path
 from sot_tui.git.conflicts.changelog import is_changelog
 from sot_tui.git.git import join_with_nul
-from sot_tui.git.reviews.values import DiffRange, FileDiff, ReviewDiff
-from sot_tui.git.timed_process import GitUsageError
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.git.changes import GitSnapshot
-    from sot_tui.git.reviews.values import ReviewedVersion
-    from sot_tui.git.status import ChangedFile
-    from sot_tui.git.timed_process import GitReader
+from sot_tui.git.reviews.values import DiffRange, FileDiff, ReviewDiff, ReviewedVersion
+from sot_tui.git.timed_process import GitReader, GitUsageError
+lazy from sot_tui.git.status import ChangedFile
 
 LOCK_FILE = "lock file"
 GENERATED = "generated"

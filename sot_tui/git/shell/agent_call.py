@@ -4,22 +4,19 @@ Most only add variables and arguments, and the agent is then started directly wi
 advance, and no shell stays above it. Any other runs in the shell.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shlex
 import sys
+from collections.abc import Mapping
 from contextlib import suppress
+from typing import NamedTuple
+lazy from tempfile import NamedTemporaryFile, TemporaryDirectory
 
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.git.shell import running
 from sot_tui.git.shell.running import END, PART, PRINT_ENVIRONMENT, UserShell
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
 
 _TRIAL = "--version"
 """The argument for the trial call. It is harmless if the real program is reached after all."""
@@ -53,8 +50,6 @@ def try_agent_call(name: str, definition: str, environ: dict[str, str]) -> Agent
     A stand-in that prints its variables and arguments comes first on PATH. If the definition names the agent by a full
     path, it is redefined for the trial to name the stand-in.
     """
-    from tempfile import TemporaryDirectory  # noqa: PLC0415  (slow to import)
-
     shell = UserShell(environ)
     parts = []
     spelled, program = _find_named_program(name, definition, environ)
@@ -121,8 +116,6 @@ def _classify(name: str, definition: str) -> tuple[bool, bool]:
 
 
 def _write_program(path: str, text: str) -> None:
-    from tempfile import NamedTemporaryFile  # noqa: PLC0415  (slow to import)
-
     with NamedTemporaryFile("wb", dir=os.path.dirname(path), delete=False) as file:
         file.write(os.fsencode(text))
     os.chmod(file.name, 0o700)

@@ -1,18 +1,14 @@
 """Decides how a project's command runs: in `sh`, or in the user's shell if it needs a function such as `nvm`."""
 
-from __future__ import annotations
-
 import re
 import shlex
+from collections.abc import Mapping
 from contextlib import suppress
+lazy import shutil
 
 from sot_tui.base import runner
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.git.shell.running import COMMANDS_VARIABLE, TIME_LIMIT_SECS, UserShell
 from sot_tui.git.shell.variables import NOTES_VARIABLE
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
 
 _COMMAND_WORD = r"(?:^|[;&|({\n]|\b(?:if|then|else|do|and|or)\s)\s*(?:\w+=\S*\s+)*([\w.-]+)(?![^\s;&|)])"
 _VERSION_MANAGERS = r"mise|asdf|conda|(?:micro)?mamba|(?:py|rb|nod|go|j)env|rvm|fnm|node|npm|npx|pnpm|yarn"
@@ -25,8 +21,6 @@ def prepare_command(command: str, environ: Mapping[str, str], folder: str) -> tu
 
     `environ` comes from `WorkingCopy.build_environment`. An alias such as `rm -i` never changes an approved command.
     """
-    import shutil  # noqa: PLC0415  (slow to import)
-
     environ = dict(environ)
     defined = environ.pop(COMMANDS_VARIABLE, "").split()
     notes = environ.pop(NOTES_VARIABLE, "")

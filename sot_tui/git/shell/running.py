@@ -4,20 +4,19 @@ Start-up files get no terminal, and their output is discarded. A script is passe
 secrets. `python -m` runs its arguments as a command of that shell.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shlex
 import sys
 import time
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from typing import NamedTuple
+lazy import select
+lazy import signal
+lazy import subprocess
 
 from sot_tui.base import paths, runner
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
 
 TIME_LIMIT_SECS = 8.0
 SHELL_VARIABLE = "_SOT_SHELL"
@@ -140,10 +139,6 @@ def is_variable_name(name: str) -> bool:
 
 def read_parts(argv: Sequence[str], environ: Mapping[str, str], folder: str) -> list[bytes]:
     """Run a shell, and return what it prints after each `PART`, up to `END`. Raises OSError with the cause."""
-    import select  # noqa: PLC0415  (slow to import)
-    import signal  # noqa: PLC0415  (as above)
-    import subprocess  # noqa: PLC0415  (as above)
-
     output = b""
     null = subprocess.DEVNULL
     deadline = time.monotonic() + TIME_LIMIT_SECS
@@ -174,8 +169,6 @@ def parse_environment(data: bytes) -> dict[str, str]:
 
 
 if __name__ == "__main__":
-    import signal
-
     _shell = UserShell(os.environ)
     _argv, _environ = _shell.prepare_command(" ".join(map(_shell.quote, sys.argv[1:])), os.getcwd())
     for _ignored_by_python in (signal.SIGPIPE, signal.SIGXFSZ):

@@ -4,17 +4,17 @@ Start-up files would overwrite what the user has set by hand. So a shell in the 
 the project's, after its hooks for a new folder and prompt. Only the difference is applied to the caller's variables.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import time
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from itertools import takewhile
+from typing import NamedTuple
+lazy from concurrent.futures import ThreadPoolExecutor
 
 from sot_tui.agents import catalog
 from sot_tui.base import paths, processes, runner
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.git import project_environment
 from sot_tui.git.shell import running
 from sot_tui.git.shell.running import (
@@ -27,9 +27,6 @@ from sot_tui.git.shell.running import (
     TIME_LIMIT_SECS,
     UserShell,
 )
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
 
 NOTES_VARIABLE = "_SOT_SHELL_NOTES"
 """What to tell the user before a command of the project runs."""
@@ -107,8 +104,6 @@ def _ask_shell(shell: UserShell, caller_folder: str, folder: str, program: str) 
     They are: its variables in the caller's folder, those in `folder`, those in `folder` after the hooks have run, the
     names of its functions and aliases, and the definition of `program`.
     """
-    from concurrent.futures import ThreadPoolExecutor  # noqa: PLC0415  (slow to import)
-
     dialect = shell.dialect
     quote = shell.quote
     hooks = f"cd {quote(folder)}\n{dialect.run_prompt_hooks}"

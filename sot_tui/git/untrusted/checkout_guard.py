@@ -5,22 +5,15 @@ runs them too, including the dashboard's. So a checkout is refused if it would c
 or OSError.
 """
 
-from __future__ import annotations
-
 import os
 import re
+from collections.abc import Iterable, Iterator
 
 from sot_tui.base.disk import Disk
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.git.merges import inspection
 from sot_tui.git.untrusted import trees
-from sot_tui.git.untrusted.git_settings import CheckoutSettings, affects, is_inside
+from sot_tui.git.untrusted.git_settings import CheckoutSettings, GitSetting, affects, is_inside
 from sot_tui.git.untrusted.runnable_files import normalize_name
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
-
-    from sot_tui.git.untrusted.git_settings import GitSetting
 
 _PROJECT_RUNNERS = re.compile(
     r"g?make|just|task|rake|npm|npx|pnpm|pnpx|yarn|bunx?|deno|uv|poetry|pipenv|pdm|hatch|pixi|tox|nox|bundle|composer"

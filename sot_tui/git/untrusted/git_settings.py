@@ -10,20 +10,16 @@ itself, and all of `scripts/git` is hooks:
 Raises RefusedError if the settings cannot be read.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shlex
+from collections.abc import Iterable
 from contextlib import suppress
+from typing import NamedTuple
 
 from sot_tui.base.disk import Disk
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.git import git
 from sot_tui.git.untrusted.runnable_files import normalize_name
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
 
 _INCLUDE = re.compile(r"include\.path|includeif\..*\.path")
 _RUN_UNASKED = re.compile(

@@ -3,18 +3,14 @@
 Raises RefusedError or OSError.
 """
 
-from __future__ import annotations
-
 import os
 import re
+from collections.abc import Iterable
+lazy import tempfile
 
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.git import git
 from sot_tui.git.merges import hooks, inspection
 from sot_tui.git.untrusted import trees
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
 
 _MAX_POINTER_BYTES = 1024
 _POINTER = re.compile(rb"\s*version http.*?\noid sha256:([0-9a-f]{64})\s", re.DOTALL)
@@ -47,8 +43,6 @@ def list_added_content(project: str, old: str, new: str) -> list[str]:
 
 def _list_paths_in_lfs(project: str, commit: str, paths: Iterable[str]) -> list[str]:
     """Return the paths that have the attribute `filter=lfs` in a commit."""
-    import tempfile  # noqa: PLC0415  (slow to import)
-
     with tempfile.TemporaryDirectory(prefix="sot-attributes-") as folder:
         environ = {"GIT_INDEX_FILE": f"{folder}/index"}
         options = (

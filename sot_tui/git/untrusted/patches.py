@@ -4,21 +4,15 @@
 has a single NUL, with which a script still runs. Such files are compared again as text. Raises SotError.
 """
 
-from __future__ import annotations
-
 import re
+from collections.abc import Collection
 
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.git import changes, diff
 from sot_tui.git.merges import inspection
 from sot_tui.git.reviews.values import FileDiff
 from sot_tui.git.timed_process import GitReader
 from sot_tui.git.untrusted import trees
-
-if TYPE_CHECKING:
-    from collections.abc import Collection
-
-    from sot_tui.git.status import ChangedFile
+lazy from sot_tui.git.status import ChangedFile
 
 _MAX_CHARS = 4_000_000
 """The length of all patches, which travel to the dashboard in one reply."""

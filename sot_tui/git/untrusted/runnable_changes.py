@@ -1,7 +1,5 @@
 """Finds every changed file of a landing that can run code on this machine. Raises RefusedError or OSError."""
 
-from __future__ import annotations
-
 import os
 
 from sot_tui.git.merges import inspection

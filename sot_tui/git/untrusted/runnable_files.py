@@ -4,13 +4,12 @@ The phone asks twice before an edit to such a file, and a landing from a server 
 without case, as on macOS, and a folder's name stands for all that is in it.
 """
 
-from __future__ import annotations
-
 import fnmatch
 import glob
 import os
 import re
 import unicodedata
+from collections.abc import Iterable, Iterator, Mapping
 from functools import cached_property
 
 from sot_tui.agents import catalog
@@ -18,10 +17,6 @@ from sot_tui.agents.custom_agents import load_agent_definitions
 from sot_tui.agents.definition import AgentDefinition
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Mapping
 
 GIT_HOOK = "git hook"
 _NAMES = {

@@ -1,17 +1,13 @@
 """Reads trees and blobs as they are stored, so that no filter or attribute has a say. Raises RefusedError."""
 
-from __future__ import annotations
-
 import os
 import re
+from collections.abc import Iterable
+from typing import NamedTuple
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.git import git
 from sot_tui.git.untrusted.runnable_files import normalize_name
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
 
 LINK_MODE = "120000"
 EXECUTABLE_MODE = "100755"

@@ -1,7 +1,5 @@
 """Why work from a server cannot land, and what the user can do about that."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 
 

@@ -3,19 +3,17 @@
 An agent can write git's settings, so an approval is stored outside the repository, as an empty file in `tui/set-ups/`.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Callable, Iterable
 from contextlib import suppress
+from typing import NamedTuple
+lazy import hashlib
+lazy import select
 
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
 
 HOW_TO_ANSWER = "press = in the dashboard"
 _POLL_SECS = 0.5
@@ -36,8 +34,6 @@ def get_approvals_folder() -> str:
 
 
 def _get_approval_path(common: str, command: str) -> str:
-    import hashlib  # noqa: PLC0415  (slow to import)
-
     digest = hashlib.sha256(os.fsencode(f"{common}/worktrees\0{command}")).hexdigest()
     return f"{get_approvals_folder()}/{digest}"
 
@@ -91,8 +87,6 @@ def set_checks_turns(common: str, *, enabled: bool) -> None:
 
 def ask_in_terminal(common: str, kind: str, read_command: Callable[[], str]) -> str | None:
     """Return the command once it is approved, in this terminal or anywhere else. Return None if the user declines."""
-    import select  # noqa: PLC0415  (slow to import)
-
     shown = read_command()
     if is_approved(common, shown):
         return shown

@@ -4,20 +4,15 @@ A setting that already stays inside the checkout is left alone, since the projec
 docs/internals/merging.md says why these three tools need it, and Go and Gradle do not.
 """
 
-from __future__ import annotations
-
 import os
 import re
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 
 from sot_tui.base import config, paths
 from sot_tui.base.disk import Disk
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.git import git
 from sot_tui.git.working_copy.disposable import OWN_BUILD_FOLDER
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
 
 _CARGO_VARIABLES = {
     "target-dir": ("CARGO_TARGET_DIR", "CARGO_BUILD_TARGET_DIR"),

@@ -1,19 +1,13 @@
 """Reads the steps of a project's GitHub workflows and GitLab pipeline. Nothing is run, and all text is untrusted."""
 
-from __future__ import annotations
-
 import os
 import re
+from collections.abc import Iterator
+from typing import Any, NamedTuple
 
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.git.checks.steps import SIMPLE_COMMAND, StepKind, classify_step
 from sot_tui.git.working_copy.scripts import join_folder
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from typing import Any
-
-    from sot_tui.git.working_copy.toolchains import ProjectFolder
+lazy from sot_tui.git.working_copy.toolchains import ProjectFolder
 
 _WORKFLOW = re.compile(r"\.github/workflows/[^/]+\.ya?ml")
 """A GitHub Actions workflow, such as `.github/workflows/ci.yml`."""

@@ -1,16 +1,11 @@
 """Notices when the `.env` files that worktrees get would point their tests at the user's database."""
 
-from __future__ import annotations
-
 import re
+from collections.abc import Iterable
 from contextlib import suppress
 
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.git.worktrees import join_names_with_limit
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
 
 _ENV_FILE = re.compile(r"(?:^|/)(?:\.env(?:\.[^/]+)?|[^/]+\.env|\.envrc|\.dev\.vars)$")
 """A file of environment variables, such as `.env.local` or `api/.envrc`."""

@@ -4,19 +4,16 @@ Those are well-known caches, the folders in `sot-tui.made`, and what sot-tui cop
 unchanged. Anything else, and anything unreadable, is kept.
 """
 
-from __future__ import annotations
-
 import os
 import re
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from fnmatch import fnmatchcase
 from itertools import islice
+from typing import NamedTuple
+lazy import hashlib
 
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.git import git, project
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
 
 RECORD_FILE = "sot-tui-brought"
 """The file in a worktree's git folder that lists each disposable file as `SIGNATURE PATH` and a NUL."""
@@ -194,8 +191,6 @@ def _matches_folder(folder: str, patterns: Sequence[str]) -> bool:
 
 
 def hash_file(path: str) -> str:
-    import hashlib  # noqa: PLC0415  (slow to import)
-
     if os.path.islink(path):
         return hashlib.sha256(b"link\0" + os.readlink(os.fsencode(path))).hexdigest()
     if not os.path.isfile(path):  # reading a pipe would hang

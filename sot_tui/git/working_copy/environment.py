@@ -7,14 +7,13 @@ The user's active Python environment is "borrowed" through an "overlay": a venv 
 the borrowed packages and takes any new installs.
 """
 
-from __future__ import annotations
-
 import os
 import re
+from collections.abc import Mapping
 from itertools import takewhile
+from typing import NamedTuple
 
 from sot_tui.agents import catalog
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import short_hash
 from sot_tui.git import git, project_environment, worktrees
 from sot_tui.git.confinement import marks
@@ -22,9 +21,6 @@ from sot_tui.git.project_environment import find_checkout_above, holds_home
 from sot_tui.git.shell import variables
 from sot_tui.git.working_copy import build_folders, ports, python_environments
 from sot_tui.git.working_copy.python_startup import sitecustomize
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
 
 VENV_FOLDERS = (".venv", "venv")
 _BORROWED_VARIABLE = "SOT_BORROWED_PYTHON"

@@ -1,7 +1,5 @@
 """Finds the user's instructions to agents that git does not track, and that a new worktree therefore lacks."""
 
-from __future__ import annotations
-
 import os
 
 from sot_tui.git import git

@@ -4,20 +4,16 @@ A check that would run another checkout's code is refused, and so is a command t
 venv or `node_modules`. Each function returns the cause and its remedy, or "".
 """
 
-from __future__ import annotations
-
 import os
 import re
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
+lazy import shutil
 
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.git import git
 from sot_tui.git.working_copy.environment import VENV_FOLDERS, WorkingCopy
 from sot_tui.git.working_copy.python_environments import is_python_environment
 from sot_tui.git.working_copy.python_startup.sitecustomize import is_inside
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
 
 _MAX_SCRIPT_BYTES = 1 << 18
 _PATH = r"""['"]?((?<=")/[^"\n]+|(?<=')/[^'\n]+|(?<![\w.)}])/[^\s'";&|():]+)"""
@@ -158,8 +154,6 @@ def _iter_node_packages(top: str, manifests: list[str], environ: Mapping[str, st
 
 def _list_python_environments(top: str, text: str, environ: Mapping[str, str]) -> list[str]:
     """List the environments that a command names, or gets by default."""
-    import shutil  # noqa: PLC0415  (slow to import)
-
     default = filter(None, (shutil.which(name, path=environ.get("PATH")) for name in ("python", "python3", "pytest")))
     folders = [path.partition("/bin/")[0] for path in (*re.findall(_PATH, text), *default)]
     return [*folders, *(f"{top}/{name}" for name in VENV_FOLDERS), f"{environ.get('HOME', '')}/.local"]

@@ -11,20 +11,15 @@ Anybody may have written these repositories, so no program that their settings n
     tmp/notes.git            bare, with a commit that was pushed to it  "… with commits that may exist nowhere else"
 """
 
-from __future__ import annotations
-
 import os
 import re
+from collections.abc import Callable, Iterator
 
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError, SotError, describe_error
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.git import git, worktrees
 from sot_tui.git.working_copy import disposable
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
 
 _NO_NETWORK = {"GIT_NO_LAZY_FETCH": "1", "GIT_ALLOW_PROTOCOL": "none"}
 """A partial clone would fetch what it lacks, through a program of its choice."""

@@ -1,11 +1,9 @@
 """Finds the parts of a project: the folders with a manifest, each with its package manager's commands."""
 
-from __future__ import annotations
-
 import os
 import re
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.git.working_copy.toolchains import LANGUAGES, TOOLCHAINS, ProjectFolder, ProposedCommands
 
 _TOP_FOLDER = "the project's folder"

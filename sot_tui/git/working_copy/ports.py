@@ -3,12 +3,11 @@
 A block is reserved by a link in `tui/ports/` that is named after its first port and points at the worktree.
 """
 
-from __future__ import annotations
-
 import errno
 import fcntl
 import os
 import zlib
+lazy import socket
 
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
@@ -42,8 +41,6 @@ def reserve_ports(top: str) -> int:
 
 
 def _is_free(port: int) -> bool:
-    import socket  # noqa: PLC0415  (slow to import)
-
     for family, address in ((socket.AF_INET, "127.0.0.1"), (socket.AF_INET6, "::1")):
         try:
             with socket.socket(family) as probe:

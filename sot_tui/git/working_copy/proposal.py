@@ -4,27 +4,22 @@ CI never changes the proposal. What it runs on every push is offered beside it, 
 Nothing of the project's is run.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shlex
+from collections.abc import Iterator
 from itertools import groupby
+from typing import NamedTuple
+lazy import shutil
 
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
 from sot_tui.git.checks.steps import StepKind, classify_step, strip_wrappers
 from sot_tui.git.working_copy.ci_files import ProjectStep, read_ci_steps
 from sot_tui.git.working_copy.parts import ProjectPart, find_parts, list_uncovered_code
 from sot_tui.git.working_copy.scripts import RUNNERS, list_programs, list_scripts, read_tasks
-from sot_tui.git.working_copy.toolchains import LANGUAGES, ProposedCommands
+from sot_tui.git.working_copy.toolchains import LANGUAGES, ProjectFolder, ProposedCommands
 from sot_tui.git.working_copy.values import OfferedStep
 from sot_tui.git.worktrees import join_names_with_limit
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from sot_tui.git.working_copy.toolchains import ProjectFolder
 
 _MAX_PARTS = 8
 _MAX_OFFERS = 30
@@ -139,8 +134,6 @@ def _is_ready(root: ProjectFolder, task: ProjectStep, parts: list[ProjectPart]) 
 
     Many a Makefile calls tools that only its author has installed.
     """
-    import shutil  # noqa: PLC0415  (slow to import)
-
     # A package manager installs into the worktree, but a task such as `bootstrap` may install anywhere.
     if task.kind is StepKind.INSTALL or _installs_outside(root, task):
         return False

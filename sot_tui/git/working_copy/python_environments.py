@@ -1,11 +1,11 @@
 """Lets a worktree use the packages of the user's Python environment without being able to change it."""
 
-from __future__ import annotations
-
 import os
 import re
 import shlex
 from contextlib import suppress
+lazy import glob
+lazy import subprocess
 
 from sot_tui.git.working_copy.python_startup import sitecustomize
 
@@ -23,15 +23,11 @@ def is_python_environment(folder: str) -> bool:
 
 
 def list_site_folders(prefix: str) -> list[str]:
-    import glob  # noqa: PLC0415  (slow to import)
-
     return sorted(set(map(os.path.realpath, glob.glob(f"{glob.escape(prefix)}/lib/py*/*-packages"))))
 
 
 def create_overlay(environment: str, overlay: str) -> bool:
     """Create a venv that reads the packages of `environment`, and installs into itself. Return whether it works."""
-    import subprocess  # noqa: PLC0415  (slow to import)
-
     try:
         if not os.path.exists(f"{overlay}/bin/activate"):
             argv = [f"{environment}/bin/python", "-I", "-m", "venv", "--without-pip", overlay]

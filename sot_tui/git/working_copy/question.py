@@ -1,13 +1,11 @@
 """The one question about a project: what to copy into its worktrees, and how to set up, check and tear them down."""
 
-from __future__ import annotations
-
 import os
 import re
 import shlex
+from typing import NamedTuple
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.git import git, ignored_files, project, worktrees
 from sot_tui.git.working_copy import approval, databases, disposable, setup_command
 from sot_tui.git.working_copy.instruction_files import list_untracked_instructions

@@ -3,19 +3,15 @@
 It only reads text, so it misses what is computed or included. Nothing is run, and all text is untrusted.
 """
 
-from __future__ import annotations
-
 import os
 import re
+from collections.abc import Iterator
+from typing import NamedTuple
+lazy from fnmatch import fnmatchcase
 
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
 from sot_tui.git.checks.steps import SIMPLE_COMMAND, StepKind, classify_step, strip_wrappers
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from sot_tui.git.working_copy.toolchains import ProjectFolder
+lazy from sot_tui.git.working_copy.toolchains import ProjectFolder
 
 RUNNERS = {
     "make": ("GNUmakefile", "Makefile", "makefile"),
@@ -167,8 +163,6 @@ def _list_called_tasks(command: str, tasks: dict[str, str]) -> list[str]:
     A bare `make` runs the first target. Node's installs run the `install` and `prepare` scripts, its runners accept
     patterns such as `test:*`, and each script brings its `pre` and `post` scripts with it.
     """
-    from fnmatch import fnmatchcase  # noqa: PLC0415  (slow to import)
-
     program, *words = (word.strip("'\"").removeprefix("npm:") for word in command.partition(" -- ")[0].split())
     if _NODE_INSTALL.match(command):
         words = [] if "--ignore-scripts" in words else ["install", "prepare"]

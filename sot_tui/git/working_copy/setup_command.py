@@ -1,24 +1,20 @@
 """Runs the project's set-up command once in a new worktree: in the agent's terminal, or for `worktree-new`."""
 
-from __future__ import annotations
-
 import os
 import sys
 from binascii import b2a_base64
 from contextlib import suppress
+lazy import signal
+lazy import subprocess
 
 from sot_tui.base.errors import RefusedError, SotError, describe_error
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.git import git, ignored_files, project, worktrees
-from sot_tui.git.confinement.commands import choose_rights
+from sot_tui.git.confinement.commands import Runner, choose_rights
 from sot_tui.git.shell.commands import prepare_command
 from sot_tui.git.shell.running import COMMANDS_VARIABLE
 from sot_tui.git.working_copy import approval, disposable, environment, isolation, shared_changes
 from sot_tui.git.working_copy.approval import HOW_TO_ANSWER
-
-if TYPE_CHECKING:
-    from sot_tui.git.confinement.commands import Runner
 
 PENDING_FILE = "sot-tui-not-set-up"
 """An empty file that exists in a worktree's git folder until its set-up has succeeded."""
@@ -90,8 +86,6 @@ def _report_state(state: str) -> None:
 
 
 def _set_up_in_terminal(top: str) -> int:
-    import subprocess  # noqa: PLC0415  (slow to import)
-
     command = read_pending_command(top)
     if not approval.is_approved(git.find_common_git_folder(top), command):
         _report_state(_ASKING)
@@ -109,8 +103,6 @@ def _set_up_in_terminal(top: str) -> int:
 
 def _exit_cleanly_when_stopped() -> None:
     """Let a set-up's changes be undone even if its agent is ended meanwhile."""
-    import signal  # noqa: PLC0415  (slow to import)
-
     stop_signals = (signal.SIGHUP, signal.SIGTERM)
 
     def exit_once(number: int, _frame: object) -> None:

@@ -10,26 +10,20 @@ Set-ups that run at the same time share one record, or each would take the other
 state root, because an agent that could write to it could have a hook of its own "put back".
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
+from typing import NamedTuple
 
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import SotError, describe_error
 from sot_tui.base.json_file import JsonFile, stored_as
 from sot_tui.base.json_values import encode_value
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import short_hash
 from sot_tui.git import git, side_folders
 from sot_tui.git.working_copy import shared_git
-from sot_tui.git.working_copy.shared_git import SharedPlace, SharedValue
+from sot_tui.git.working_copy.shared_git import SharedPlace, SharedValue, SharedValues
 from sot_tui.git.worktrees import join_names_with_limit
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Iterator
-
-    from sot_tui.git.working_copy.shared_git import SharedValues
 
 _MAX_NAMED = 3
 

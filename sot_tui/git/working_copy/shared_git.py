@@ -7,15 +7,13 @@ Installers write their own path there. After `pre-commit install` in the worktre
 so that hook "points into" the worktree, and stops working once that is removed.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import stat
 from contextlib import suppress
+from typing import NamedTuple
 
 from sot_tui.base.disk import Disk
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.git import git
 
 _MAX_HOOK_BYTES = 1 << 18

@@ -1,21 +1,15 @@
 """Runs the project's teardown command before a worktree is removed. If it fails, the worktree stays."""
 
-from __future__ import annotations
-
 import os
 import time
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.git import git, project
-from sot_tui.git.confinement.commands import choose_rights
+from sot_tui.git.confinement.commands import CommandRights, choose_rights
 from sot_tui.git.merges.context import OutputTail
 from sot_tui.git.shell.commands import prepare_command
 from sot_tui.git.working_copy import approval, disposable, environment, setup_command
 from sot_tui.git.working_copy.approval import HOW_TO_ANSWER
-
-if TYPE_CHECKING:
-    from sot_tui.git.confinement.commands import CommandRights
 
 TIMEOUT_S = 300
 """A removal cannot be cancelled, and other merges wait for it."""

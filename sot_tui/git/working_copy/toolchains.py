@@ -1,18 +1,18 @@
 """Knows each package manager's commands and lock files. To support a tool, add it to `TOOLCHAINS`."""
 
-from __future__ import annotations
-
 import os
 import re
 import shlex
+from collections.abc import Callable, Collection
+from typing import Any, NamedTuple
+lazy import configparser
+lazy import json
+lazy import tomllib
 
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+lazy import yaml
+
 from sot_tui.base.text_encoding import decode_text
 from sot_tui.git import git
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Collection
-    from typing import Any
 
 _MAX_MANIFEST_BYTES = 1 << 20
 _TEST_GROUPS = ("dev", "test", "tests", "testing")
@@ -52,9 +52,6 @@ class ProjectFolder(NamedTuple):
 
     def read_table(self, name: str, *keys: str) -> dict[str, Any]:
         """Return a table of a JSON, TOML, INI or YAML file; an empty one if it is missing or malformed."""
-        import json  # noqa: PLC0415  (slow to import)
-        import tomllib  # noqa: PLC0415  (slow to import)
-
         parsers: dict[str, Callable[[str], Any]]
         parsers = {".json": json.loads, ".toml": tomllib.loads, ".ini": _parse_ini, ".cfg": _parse_ini}
         try:
@@ -90,8 +87,6 @@ def read_project_tree(top: str, tree: str) -> ProjectFolder:
 
 
 def _parse_ini(text: str) -> Any:
-    import configparser  # noqa: PLC0415  (slow to import)
-
     parser = configparser.ConfigParser(interpolation=None, strict=False, inline_comment_prefixes=("#",))
     try:
         parser.read_string(text)
@@ -102,8 +97,6 @@ def _parse_ini(text: str) -> Any:
 
 def _parse_yaml(text: str) -> Any:
     """Parse YAML with every value as a string, so that the key `on` is not True and no tag builds an object."""
-    import yaml  # noqa: PLC0415  (slow to import)
-
     try:
         return yaml.load(text, yaml.BaseLoader)  # noqa: S506
     except yaml.YAMLError as error:

@@ -1,8 +1,7 @@
 """The question about a project and its answer, as they are sent between a dashboard and the engine."""
 
-from __future__ import annotations
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.base.text import sanitize_line
 
 _AND = " && "

@@ -1,22 +1,17 @@
 """Finds the agents that a call would write to, as its verb will resolve them."""
 
-from __future__ import annotations
+from collections.abc import Mapping
 
 from sot_tui.base.errors import RefusedError, UsageError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.comm import questions, registry
 from sot_tui.fleet.queries import recipients
 from sot_tui.fleet.reading.current import read_fleet
 from sot_tui.fleet.roster import get_roster
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.agents.talk.tool_calls import ToolCall
-    from sot_tui.comm.home import CommHome
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.agents.talk.tool_calls import ToolCall
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 _NAME_CHARS = 80
 _RESTART_SECS = 90.0

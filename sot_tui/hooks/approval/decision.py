@@ -5,9 +5,8 @@ None of the user's rules for the tool's command may be against it. A planned tas
 agent's own permission rules decide. Whatever cannot be read counts as a refusal.
 """
 
-from __future__ import annotations
-
 import shlex
+from collections.abc import Mapping, Sequence
 
 from sot_tui.agents import conversations
 from sot_tui.agents.adapters.lookup import get_adapter
@@ -15,14 +14,10 @@ from sot_tui.agents.sandboxes.interface import SANDBOX_VARIABLE
 from sot_tui.agents.talk import trusted_program
 from sot_tui.base import config, paths, program
 from sot_tui.base.errors import RefusedError, SotError, UsageError, describe_error
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.planned.siblings import find_own_task, read_own_task
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
-
-    from sot_tui.agents.talk.tool_calls import ToolCall
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.agents.talk.tool_calls import ToolCall
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.hooks.approval import project_limits, task_limits
 
 SETTING = "auto_approve_messages"
 
@@ -56,9 +51,6 @@ def _check_call(home: CommHome, environ: Mapping[str, str], agent: str, call: To
     check_users_rules(home, environ, agent, [word for word in call.arguments if word != "--"])
     if call.verb == "poll":
         return
-    # The limits load the whole fleet, which a poll does not need.
-    from sot_tui.hooks.approval import project_limits, task_limits  # noqa: PLC0415
-
     if task := read_own_task(home, environ):
         task_limits.check_call(home, environ, task, call)
         return

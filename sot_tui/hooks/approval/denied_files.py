@@ -4,30 +4,23 @@ It goes by the names of files, in the message and in its sender's conversation, 
 agent that takes the nearest way round, and not one that hides what it does.
 """
 
-from __future__ import annotations
-
 import os
 import re
+from collections.abc import Iterable, Mapping
 from functools import cache
 
 from sot_tui.agents import catalog, conversations
 from sot_tui.agents.definition import expand_home
 from sot_tui.agents.project_rules import AgentInProject, DeniedFiles
 from sot_tui.agents.sessions.linked_worktrees import find_repository
-from sot_tui.agents.transcripts.tool_uses import iter_tool_uses
+from sot_tui.agents.transcripts.tool_uses import ToolUse, iter_tool_uses
 from sot_tui.base import paths, processes
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.fleet.queries.agent_log import find_transcript
 from sot_tui.git.project_environment import find_checkout_above
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
-
-    from sot_tui.agents.transcripts.tool_uses import ToolUse
-    from sot_tui.comm.home import CommHome
-    from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.fleet.agent_view import AgentView
 
 _WORD = re.compile(r"(?:[\w~./+%-]|\\ )+")
 _QUOTED = re.compile(r"""(["'`])([^"'`\n]{1,300})\1""")

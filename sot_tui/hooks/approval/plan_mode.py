@@ -1,21 +1,16 @@
 """Answers Claude Code's requests for permission to talk. In its plan mode it asks in spite of every approval."""
 
-from __future__ import annotations
+from collections.abc import Mapping
 
 from sot_tui.agents import catalog
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.talk.tool_calls import parse_tool_call
 from sot_tui.agents.talk.tools import CLAUDE_PREFIX, TOOLS_VARIABLE
 from sot_tui.base.errors import SotError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.hooks import poll_permission
 from sot_tui.hooks.approval import decision
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.hooks.hook_input import HookInput
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.hooks.hook_input import HookInput
 
 _AGENT = catalog.DEFAULT.key
 

@@ -5,28 +5,22 @@ a sandbox, or in a mode that asks or judges. An agent that may only read or plan
 not, and two agents could keep each other busy for ever. Both are left to the agent's own rules.
 """
 
-from __future__ import annotations
+from collections.abc import Mapping
 
 from sot_tui.agents import catalog
-from sot_tui.agents.adapters.interface import AgentRun
+from sot_tui.agents.adapters.interface import AgentRights, AgentRun
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.sessions.linked_worktrees import find_repository
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.queries import agent_names
 from sot_tui.fleet.reading.current import update_engine
 from sot_tui.fleet.user_marks import UserPreferencesFile
 from sot_tui.hooks.approval import addressees, denied_files
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.agents.adapters.interface import AgentRights
-    from sot_tui.agents.talk.tool_calls import ToolCall
-    from sot_tui.comm.home import CommHome
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.agents.talk.tool_calls import ToolCall
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 _MAY_ONLY_READ = "you may only read or plan, and the other agent could act for you"
 

@@ -1,17 +1,12 @@
 """What a planned task may do without a question: list, set its status, and write to the user and to its own list."""
 
-from __future__ import annotations
+from collections.abc import Mapping
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.hooks.approval import addressees, denied_files
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.agents.talk.tool_calls import ToolCall
-    from sot_tui.comm.home import CommHome
-    from sot_tui.fleet.planned.siblings import TaskInList
+lazy from sot_tui.agents.talk.tool_calls import ToolCall
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.fleet.planned.siblings import TaskInList
 
 
 def check_call(home: CommHome, environ: Mapping[str, str], task: TaskInList, call: ToolCall) -> None:

@@ -4,29 +4,22 @@ Up to release 0.8, the rules let Codex run the message commands outside its sand
 project's code through PYTHONPATH. No entry is added here, since the user may have removed it.
 """
 
-from __future__ import annotations
-
 import os
 import stat
+from collections.abc import Mapping
 from contextlib import suppress
+from typing import Any
 
 from sot_tui.agents import catalog
 from sot_tui.base import paths
 from sot_tui.base.errors import SotError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.program import CLEAR_PYTHON_VARIABLES
 from sot_tui.base.race_points import notify_test_of_race_point
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.hooks import hook_entries, install_targets, settings, skills
-from sot_tui.migrations.files import WRITE_POINT, write_durably
+from sot_tui.hooks.install_targets import InstallTarget
+from sot_tui.migrations.files import WRITE_POINT, BackedUpFiles, write_durably
 from sot_tui.migrations.home.notes import save_note
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-    from typing import Any
-
-    from sot_tui.hooks.install_targets import InstallTarget
-    from sot_tui.migrations.files import BackedUpFiles
 
 _PREFIX = f"{CLEAR_PYTHON_VARIABLES}; "
 _RENAMED_HOOKS = {

@@ -1,18 +1,12 @@
 """Keeps what a step has to tell the user until they next run a command, since a daemon may have run the step."""
 
-from __future__ import annotations
-
 import os
+from collections.abc import Mapping
 from contextlib import suppress
 
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.migrations.files import BackedUpFiles
+lazy from sot_tui.migrations.files import BackedUpFiles
 
 
 def _get_note_path(environ: Mapping[str, str]) -> str:

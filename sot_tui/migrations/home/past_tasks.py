@@ -1,25 +1,18 @@
 """Sets aside what the home knows of past tasks, for the repositories' own step (`repository/past_tasks.py`)."""
 
-from __future__ import annotations
-
 import json
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 
 from sot_tui.base import paths
 from sot_tui.base.json_values import decode_stored, encode_value
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.merges import MergedTask
 from sot_tui.fleet.planned.task_file import RUNNING, TaskFileContents
 from sot_tui.fleet.planned.task_list import fingerprint
 from sot_tui.git.decisions.decisions import Decision
 from sot_tui.migrations import unrecorded_tasks
-from sot_tui.migrations.files import DAMAGE
+from sot_tui.migrations.files import DAMAGE, BackedUpFiles
 from sot_tui.migrations.unrecorded_tasks import AwaitedWorktree, CheckedMerge, PlannedRun, UnrecordedTasks
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
-
-    from sot_tui.migrations.files import BackedUpFiles
 
 type _TasksByPlace = Iterator[tuple[str, UnrecordedTasks]]
 

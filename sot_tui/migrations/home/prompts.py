@@ -1,17 +1,11 @@
 """Step 55: the queues of prompts."""
 
-from __future__ import annotations
-
 import re
+from collections.abc import Mapping
+from typing import Any
 
 from sot_tui.base import paths
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-    from typing import Any
-
-    from sot_tui.migrations.files import BackedUpFiles
+lazy from sot_tui.migrations.files import BackedUpFiles
 
 
 def convert_prompts(files: BackedUpFiles, environ: Mapping[str, str]) -> None:

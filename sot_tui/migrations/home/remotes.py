@@ -1,15 +1,10 @@
 """Step 57: what is remembered about pull requests and servers."""
 
-from __future__ import annotations
+from collections.abc import Mapping
+from typing import Any
 
 from sot_tui.base import paths
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-    from typing import Any
-
-    from sot_tui.migrations.files import BackedUpFiles
+lazy from sot_tui.migrations.files import BackedUpFiles
 
 
 def convert_remotes(files: BackedUpFiles, environ: Mapping[str, str]) -> None:

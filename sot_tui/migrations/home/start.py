@@ -4,23 +4,18 @@ Steps run only under the daemon lock, so never while an older engine uses the fi
 migrate or wait: they may be in a sandbox, and an agent must not be held up.
 """
 
-# ruff: noqa: PLC0415  (nearly every command finds the home up to date, and needs none of these imports)
-
-from __future__ import annotations
-
 import os
+from collections.abc import Mapping
 
 from sot_tui.base import about, machine_name, paths
-from sot_tui.base.clock import SystemClock
+from sot_tui.base.clock import Clock, SystemClock
 from sot_tui.base.disk import Disk
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.migrations.runner import MigrationError, StoredData, run_steps
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.base.clock import Clock
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.client import daemon_lock, versions
+lazy from sot_tui.comm.home import CommHome, get_current_comm_home
+lazy from sot_tui.identity import user_check
+lazy from sot_tui.migrations.home.agent_setup import has_old_agent_setup
+lazy from sot_tui.migrations.home.steps import STEPS
 
 FORMAT = 60
 """The number of the last step."""
@@ -53,16 +48,10 @@ def _may_have_old_data(environ: Mapping[str, str]) -> bool:
     state = paths.daemon_state_folder(environ)
     if os.path.exists(state):
         return os.access(state, os.W_OK)
-    from sot_tui.migrations.home.agent_setup import has_old_agent_setup
-
     return has_old_agent_setup(environ)
 
 
 def _migrate_without_engine(data: StoredData, environ: Mapping[str, str], verb: str) -> None:
-    from sot_tui.client import daemon_lock, versions
-    from sot_tui.comm.home import get_current_comm_home
-    from sot_tui.identity import user_check
-
     home = get_current_comm_home()
     if user_check.explain_why_caller_is_not_user(home, environ, os.getpid()):
         return
@@ -85,8 +74,6 @@ def _migrate_without_engine(data: StoredData, environ: Mapping[str, str], verb: 
 
 
 def _run_home_steps(data: StoredData, environ: Mapping[str, str]) -> None:
-    from sot_tui.migrations.home.steps import STEPS
-
     run_steps(data, STEPS, environ)
 
 

@@ -1,7 +1,5 @@
 """The steps of a home, by number. docs/internals/formats.md lists them, and has the rules for a new one."""
 
-from __future__ import annotations
-
 from sot_tui.migrations.home.agent_setup import convert_agent_setup
 from sot_tui.migrations.home.past_tasks import set_past_tasks_aside
 from sot_tui.migrations.home.prompts import convert_prompts

@@ -1,22 +1,16 @@
 """Step 54: the user's decisions, and the records of tasks."""
 
-from __future__ import annotations
-
 import json
 import re
 import time
+from collections.abc import Mapping
+from typing import Any
 
 from sot_tui.base import paths
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import short_hash
-from sot_tui.migrations.files import DAMAGE
+from sot_tui.migrations.files import DAMAGE, BackedUpFiles
 from sot_tui.migrations.home.terminals import read_terminals
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-    from typing import Any
-
-    from sot_tui.migrations.files import BackedUpFiles
+lazy from sot_tui.git import changes
 
 _LOST_VERSION = "lost"
 """No files have this version, so the task has to be accepted again."""
@@ -108,8 +102,6 @@ def _find_task_id(tasks: Mapping[str, Any], agent_id: str, folder: str) -> str:
 
 def _read_version_if_accepted(folder: str, accepted: str) -> str | None:
     """Return the version of a folder's files if they are the accepted ones, which 0.4 named by their commit."""
-    from sot_tui.git import changes  # noqa: PLC0415  (few homes have such a mark)
-
     snapshot = changes.read_git_snapshot(folder)
     if not snapshot.tree:
         return None

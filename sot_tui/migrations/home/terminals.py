@@ -1,26 +1,19 @@
 """Step 56: terminals, their conversations, and the marks of sandboxed work."""
 
-from __future__ import annotations
-
 import json
 import os
 import re
+from collections.abc import Mapping
 from contextlib import suppress
 from glob import escape, glob
+from typing import Any, NamedTuple
 
 from sot_tui.agents import arguments, catalog
 from sot_tui.base import config, jsonline, paths, text_encoding
 from sot_tui.base.disk import read_first_bytes
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import short_hash
 from sot_tui.comm.names import is_file_safe_handle
-from sot_tui.migrations.files import DAMAGE
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-    from typing import Any
-
-    from sot_tui.migrations.files import BackedUpFiles
+from sot_tui.migrations.files import DAMAGE, BackedUpFiles
 
 _FIRST_PROMPT = b"/sot-session-start"
 """The first release began every conversation with this."""

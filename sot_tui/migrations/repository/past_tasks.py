@@ -3,34 +3,27 @@
 Those releases tie a task to its merge only by its folder and the time. A task that has a record is left alone.
 """
 
-from __future__ import annotations
-
 import math
 import os
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 
 from sot_tui.base.clock import parse_timestamp
 from sot_tui.base.errors import SotError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import short_hash
 from sot_tui.git import git, worktrees
 from sot_tui.git.branches import base_branch, landed, refs
 from sot_tui.git.merges import records as merge_records
+from sot_tui.git.merges.records import MergeRecord
 from sot_tui.git.outcomes import turn_refs
 from sot_tui.git.outcomes.arrival import WorkArrival
 from sot_tui.git.outcomes.current_work import list_committed_files
 from sot_tui.git.outcomes.folder_ids import ensure_folder_id
-from sot_tui.git.outcomes.task_records import Outcome, RecordEditor, TaskRecord, get_records_path
+from sot_tui.git.outcomes.task_records import Outcome, RecordEditor, TaskRecord, TaskRecords, get_records_path
 from sot_tui.git.timed_process import GitReader
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.git.merges.records import MergeRecord
-    from sot_tui.git.outcomes.task_records import TaskRecords
-    from sot_tui.migrations.files import BackedUpFiles
-    from sot_tui.migrations.unrecorded_tasks import PlannedRun, UnrecordedTasks
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.migrations.files import BackedUpFiles
+lazy from sot_tui.migrations.unrecorded_tasks import PlannedRun, UnrecordedTasks
 
 _LISTED_SECS = 14 * 86400
 """`finished` shows no older turn, so older tasks need no list of files."""

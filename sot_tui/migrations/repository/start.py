@@ -3,16 +3,14 @@
 Only the hosting engine does so, before it reads their records. So no older engine of this home is running.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Mapping
 from contextlib import suppress
 
 from sot_tui.base import jsonline
 from sot_tui.base.errors import SotError
 from sot_tui.base.json_file import JsonFile, stored_as
 from sot_tui.base.json_values import encode_value
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.git.checks.inputs import find_repository_without_git
 from sot_tui.git.outcomes import repository_format
 from sot_tui.git.outcomes.known_repositories import read_known_repositories, remember_repository
@@ -21,11 +19,8 @@ from sot_tui.migrations import unrecorded_tasks
 from sot_tui.migrations.files import write_durably
 from sot_tui.migrations.runner import StoredData, run_steps
 from sot_tui.migrations.unrecorded_tasks import UnrecordedTasks
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.migrations.repository import steps
 
 _MAX_FILE_BYTES = 1 << 26
 
@@ -74,8 +69,6 @@ def _migrate_repository(home: CommHome, common: str, tasks: UnrecordedTasks, eng
     has_tasks = any(tasks)
     if data.is_current() and not has_tasks:
         return
-    from sot_tui.migrations.repository import steps  # noqa: PLC0415  (most starts have nothing to migrate)
-
     with suppress(FileExistsError):
         os.mkdir(folder)  # with the user's usual mode, like the rest of the git folder
     with data.hold_lock():

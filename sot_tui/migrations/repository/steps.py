@@ -1,17 +1,13 @@
 """The steps of a repository, by number. docs/internals/formats.md lists them, and has the rules for a new one."""
 
-from __future__ import annotations
+from collections.abc import Callable, Mapping
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.git.side_folders import delete_path
 from sot_tui.migrations.repository.past_tasks import PastTasks
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.migrations.files import BackedUpFiles
-    from sot_tui.migrations.unrecorded_tasks import UnrecordedTasks
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.migrations.files import BackedUpFiles
+lazy from sot_tui.migrations.unrecorded_tasks import UnrecordedTasks
 
 PAST_TASKS = 62
 

@@ -5,20 +5,14 @@ those over it are sent later as one summary. Only this process's pushes are coun
 limit, the server answers HTTP 429 and sending pauses (see `rate_limit`).
 """
 
-from __future__ import annotations
-
 from threading import Lock
-from typing import TYPE_CHECKING
 
 from sot_tui.notify import engine_pushes
-from sot_tui.notify.decide import BLOCKED
+from sot_tui.notify.decide import BLOCKED, PushNotification
 from sot_tui.notify.decision_log import OVER_LIMIT, PushSendResult
 from sot_tui.notify.quiet import HeldPushQueue
-
-if TYPE_CHECKING:
-    from sot_tui.comm.home import CommHome
-    from sot_tui.notify.decide import PushNotification
-    from sot_tui.notify.sender import PushSender
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.notify.sender import PushSender
 
 BURST = 50
 REFILL_SECS = 5.0

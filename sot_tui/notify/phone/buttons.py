@@ -7,26 +7,19 @@ A permission request gets an allow button only if its full text reaches the phon
 There is never a button for an option that grants lasting rights, changes the agent's mode or is not recognised.
 """
 
-from __future__ import annotations
-
 import json
 import re
-from typing import TYPE_CHECKING, NamedTuple
+from collections.abc import Iterable
+from typing import NamedTuple
 
 from sot_tui.agents.channels import blanks, effects
 from sot_tui.agents.channels.dialog_frames import fit_dialog_frames
 from sot_tui.agents.channels.request_form import NO, PERMISSION, QUESTION
 from sot_tui.base.text import sanitize_line
-from sot_tui.fleet.values.requests import KEYS
+from sot_tui.fleet.values.requests import KEYS, PendingAgentRequest
 from sot_tui.notify import sender, text
-from sot_tui.notify.phone.risk import PhoneApprovalLevel
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from sot_tui.fleet.values.requests import PendingAgentRequest
-    from sot_tui.notify.phone.risk import RiskAssessment
-    from sot_tui.notify.settings import PushTarget
+from sot_tui.notify.phone.risk import PhoneApprovalLevel, RiskAssessment
+lazy from sot_tui.notify.settings import PushTarget
 
 TEXT_BYTES = 950
 """The maximum size of a push's text. Escapes, a third button, a long URL or credentials leave less space."""

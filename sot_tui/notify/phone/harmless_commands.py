@@ -5,20 +5,15 @@ or discard output. Everything else raises `UnsupportedShellSyntax`: expansions, 
 here-documents, comments, background jobs and redirections to files.
 """
 
-from __future__ import annotations
-
 import glob
 import os
 import re
+from collections.abc import Sequence
 from itertools import islice
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from sot_tui.notify.phone.known_programs import ALLOWED_ASSIGNMENTS, LAUNCHERS, PROGRAMS
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.notify.phone.project_paths import ProjectPathChecker
+lazy from sot_tui.notify.phone.project_paths import ProjectPathChecker
 
 MAX_CHARS = 2000
 MAX_MATCHES = 500

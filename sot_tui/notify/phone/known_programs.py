@@ -3,13 +3,9 @@
 A command with an unlisted option does not count as harmless, so `sort -o` or `rg --pre` need no rule of their own.
 """
 
-from __future__ import annotations
-
 import re
-from typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from typing import NamedTuple
 
 ANY_TEXT = r"(?s).*"
 _FLAG = ""

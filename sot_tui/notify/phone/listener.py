@@ -3,26 +3,20 @@
 A single thread keeps one connection open and waits on it. The text of a connection error is never shown as it is.
 """
 
-from __future__ import annotations
-
 import http.client
 import json
 import re
 import socket
+from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager, suppress
 from threading import Event, Thread
 from time import monotonic
-from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
 
 from sot_tui.notify import sender
 from sot_tui.notify.decision_log import PushSendResult
 from sot_tui.notify.rate_limit import RateLimitPause
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-
-    from sot_tui.notify.settings import PushTarget
+lazy from sot_tui.notify.settings import PushTarget
 
 SILENCE_SECS = 130.0
 """ntfy sends a keepalive every 45 seconds; after this long without one the connection is dead."""

@@ -5,16 +5,12 @@ Tapping a button posts a random code to an ntfy topic. Only the code's hash is s
 restart then repeat no push or answer.
 """
 
-from __future__ import annotations
-
 import secrets
+from collections.abc import Container, Iterable
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from sot_tui.notify.phone.switch import hash_secret
-
-if TYPE_CHECKING:
-    from collections.abc import Container, Iterable
 
 BUTTON_TTL_SECS = 900
 MAX_OFFERS = 300

@@ -3,19 +3,14 @@
 Names are compared case-insensitively, as on macOS, both as written and with symlinks resolved. Reads the disk.
 """
 
-from __future__ import annotations
-
 import os
 import re
+from collections.abc import Mapping
 from contextlib import suppress
 from functools import cached_property
 from pathlib import PurePath
-from typing import TYPE_CHECKING
 
 from sot_tui.git.untrusted.runnable_files import RunnableFiles, normalize_name
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
 
 _CREDENTIALS = re.compile(
     r"(^|/)(\.env(?!\.(example|sample)$)|id_(rsa|ed25519|ecdsa)|ntfy-url)"

@@ -4,21 +4,15 @@ A request that the allow-list does not cover is searched for signs that it is de
 no Yes button. Finding none proves nothing, so Yes still needs a confirming tap.
 """
 
-from __future__ import annotations
-
 import os
 import re
+from collections.abc import Sequence
 from enum import Enum
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
-from sot_tui.fleet.values.requests import KEYS
+from sot_tui.fleet.values.requests import KEYS, PendingAgentRequest
 from sot_tui.notify.phone import harmless_commands
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.fleet.values.requests import PendingAgentRequest
-    from sot_tui.notify.phone.project_paths import ProjectPathChecker
+lazy from sot_tui.notify.phone.project_paths import ProjectPathChecker
 
 MAX_CHARS = 10_000
 """A longer request is not assessed, since it cannot fit in a push."""

@@ -1,19 +1,14 @@
 """Stores whether answering from the phone is enabled. Changing the push topic requires the user's consent again."""
 
-from __future__ import annotations
-
+from collections.abc import Mapping
 from hashlib import sha256
+from typing import NamedTuple
 from urllib.parse import urlsplit
 
 from sot_tui.base import paths
 from sot_tui.base.json_file import JsonFile, stored_as
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.notify.settings import PushTarget
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.notify.settings import PushTarget
 
 ANSWER_TOPIC_PREFIX = "sot-answers-"
 """The prefix of every answer topic, so that one access rule on the server covers them all."""

@@ -8,19 +8,13 @@ mark. So in 14 cells, `  rm -r build/cache /` becomes
       ↳e /
 """
 
-from __future__ import annotations
-
 import re
-from typing import TYPE_CHECKING
+from collections.abc import Iterator
 
 from rich.cells import chop_cells
+lazy from textual.content import Content
 
 from sot_tui.agents.channels.blanks import CONTINUATION_MARK, MARKS, SPACE_MARK, TAB_MARK
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from textual.content import Content
 
 _BREAK = re.compile(rf"(?<=[^ {TAB_MARK}]) (?![a-z ]+⟧)")
 """The first space after a word, unless it is inside a mark such as `⟦90 spaces⟧`."""

@@ -1,10 +1,7 @@
 """The wording for answers that have a lasting effect: the note beside the answer, and its confirmation."""
 
-from __future__ import annotations
-
 import re
-
-from sot_tui.base.light_typing import NamedTuple
+from typing import NamedTuple
 
 
 class AnswerConfirmation(NamedTuple):

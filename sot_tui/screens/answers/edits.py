@@ -3,18 +3,13 @@
 Every changed line and every other field stays. A diff that cannot be parsed is shown as it is.
 """
 
-from __future__ import annotations
-
 import posixpath
 import re
+from collections.abc import Sequence
 from functools import lru_cache
 from itertools import takewhile
-from typing import TYPE_CHECKING
 
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.fleet.values.requests import PendingAgentRequest
+lazy from sot_tui.fleet.values.requests import PendingAgentRequest
 
 _HUNK = re.compile(r"@@ -\d{1,9}(?:,(?P<old_count>\d{1,9}))? \+(?P<new_start>\d{1,9})(?:,(?P<new_count>\d{1,9}))? @@")
 """The header of a diff hunk, such as `@@ -10,2 +10,3 @@`."""

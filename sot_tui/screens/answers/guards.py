@@ -1,16 +1,9 @@
 """Checks that guard against answering an agent's question by mistake, from the agent list or a full-screen view."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from sot_tui.screens.actions import key_label_for
-from sot_tui.screens.answers.questions import NO_KEY
+from sot_tui.screens.answers.questions import NO_KEY, AgentQuestion
 from sot_tui.screens.terminals import question as dialogs
-
-if TYPE_CHECKING:
-    from sot_tui.screens.answers.questions import AgentQuestion
-    from sot_tui.screens.window_state import DashboardState
+lazy from sot_tui.screens.window_state import DashboardState
 
 PAUSE_SECS = 0.7
 """After a pause in typing this long, the user has noticed that the keys now go somewhere else."""

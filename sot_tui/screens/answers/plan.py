@@ -5,23 +5,18 @@ fence, deep nesting. One check covers them all: it compares the letters and digi
 result.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter
-from typing import TYPE_CHECKING
 
 from pygments.lexers import find_lexer_class_by_name
 from pygments.util import ClassNotFound
 from rich.style import Style
 from textual.content import Content
+lazy from rich.segment import Segment
 
 from sot_tui.screens import show
 from sot_tui.screens.conversation.rendering import INDENT, EntryRenderer
 from sot_tui.screens.conversation.values import RenderOptions
-
-if TYPE_CHECKING:
-    from rich.segment import Segment
 
 _COLOURS = {
     "tool": "$second",

@@ -1,22 +1,17 @@
 """The data model for an agent's question, whether sent by its hook or server or read from its terminal."""
 
-from __future__ import annotations
-
+from collections.abc import Sequence
 from dataclasses import replace
 from itertools import pairwise
-from typing import TYPE_CHECKING
+from typing import NamedTuple
 
 from sot_tui.agents.channels import effects
 from sot_tui.agents.channels.request_form import NO, QUESTION
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.fleet.values.requests import KEYS, PendingAgentRequest
 from sot_tui.screens.answers import confirmations
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.engine.client import TerminalDialogContent
-    from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.engine.client import TerminalDialogContent
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.wake.dialog import OPTION
 
 NO_KEY = str(effects.NO_NUMBER)
 SUBMIT_KEY = "enter"
@@ -172,8 +167,6 @@ def find_line_range_of_each_option(dialog: TerminalDialogContent) -> list[range]
 
     A numbered list above the options is treated as part of the question, not as options.
     """
-    from sot_tui.wake.dialog import OPTION  # noqa: PLC0415  (not in the first frame)
-
     if dialog.labels or not dialog.keys:
         return []
     starts = [index for index, line in enumerate(dialog.lines) if OPTION.match(line)][-len(dialog.keys) :]

@@ -4,27 +4,21 @@ Nothing is cut off: long lines wrap, and white space is kept or marked (`agents/
 indented and never reaches the column of the answer keys.
 """
 
-from __future__ import annotations
-
+from collections.abc import Collection, Iterator, Sequence
 from functools import lru_cache
-from typing import TYPE_CHECKING
+from typing import NamedTuple
 
 from textual.content import Content
 
 from sot_tui.agents.channels import blanks
 from sot_tui.agents.channels.dialog_frames import fit_dialog_frames
 from sot_tui.agents.channels.request_form import PERMISSION
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, format_answer_key
 from sot_tui.screens.answers.code_lines import style_marks, wrap_code_line
 from sot_tui.screens.answers.edits import shorten_edit
-from sot_tui.screens.answers.questions import NO_KEY, SUBMIT_KEY, TERMINAL_KEY, TICK
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Iterator, Sequence
-
-    from sot_tui.screens.answers.questions import AgentQuestion, AnswerOption
+from sot_tui.screens.answers.questions import NO_KEY, SUBMIT_KEY, TERMINAL_KEY, TICK, AgentQuestion, AnswerOption
+lazy from sot_tui.screens.answers import plan
 
 _INDENT = " " * 4
 _KEY_STYLE = "b $state-blocked"
@@ -122,8 +116,6 @@ def _render_diff(lines: Sequence[str], room: int, *, tinted: bool) -> Iterator[C
 
 
 def _render_markdown(lines: Sequence[str], room: int) -> list[Content]:
-    from sot_tui.screens.answers import plan  # noqa: PLC0415  (the parser is slow to import)
-
     return plan.render_plan("\n".join(lines), room) or _render_plain_text(lines, room)
 
 

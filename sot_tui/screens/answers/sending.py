@@ -1,9 +1,5 @@
 """Fetches an agent's question and sends the answer. No other screen code knows which command each source needs."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from sot_tui.base.errors import SotError
 from sot_tui.engine.client import (
     AnswerAgentRequest,
@@ -14,12 +10,9 @@ from sot_tui.engine.client import (
 )
 from sot_tui.fleet.values.states import State
 from sot_tui.screens.answers.edits import make_relative
-from sot_tui.screens.answers.questions import question_from_dialog
-
-if TYPE_CHECKING:
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.answers.questions import AgentQuestion
-    from sot_tui.screens.window_state import MachineState
+from sot_tui.screens.answers.questions import AgentQuestion, question_from_dialog
+lazy from sot_tui.fleet.overview import AgentListEntry
+lazy from sot_tui.screens.window_state import MachineState
 
 
 async def fetch_question(

@@ -1,12 +1,7 @@
 """The ticked options of multi-select questions that are not submitted yet."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from sot_tui.fleet.values.requests import PendingAgentRequest
-    from sot_tui.screens.answers.questions import AgentQuestion
+lazy from sot_tui.fleet.values.requests import PendingAgentRequest
+lazy from sot_tui.screens.answers.questions import AgentQuestion
 
 _MAX_REQUESTS = 100
 

@@ -1,28 +1,20 @@
 """The widget that shows a question: its text scrolls, its answers stay visible and can be clicked."""
 
-from __future__ import annotations
-
+from collections.abc import Collection, Sequence
 from math import ceil
 from time import monotonic
-from typing import TYPE_CHECKING
 
 from textual.content import Content
 from textual.message import Message
+lazy from textual.events import Click, MouseScrollDown, MouseScrollUp
 
 from sot_tui.agents.channels.blanks import CONTINUATION_MARK
 from sot_tui.base.plurals import pluralize
 from sot_tui.screens import show
 from sot_tui.screens.answers import rows
-from sot_tui.screens.answers.questions import TERMINAL_KEY
+from sot_tui.screens.answers.questions import TERMINAL_KEY, AgentQuestion
+from sot_tui.screens.answers.rows import RenderedQuestionLine
 from sot_tui.screens.terminals.view import WHEEL_LINES
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Sequence
-
-    from textual.events import Click, MouseScrollDown, MouseScrollUp
-
-    from sot_tui.screens.answers.questions import AgentQuestion
-    from sot_tui.screens.answers.rows import RenderedQuestionLine
 
 _MIN_TEXT_ROWS = 2
 """With less room for the text than this, the answers scroll with it."""

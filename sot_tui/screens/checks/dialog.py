@@ -1,16 +1,15 @@
 """Shows the output of an agent's check, sends a failure to the agent, and runs the check again."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Callable
 
 from textual import work
 from textual.containers import Vertical
+lazy from textual.app import ComposeResult
 
 from sot_tui.engine.client import CheckOutput, CommandOutcome, ReadCheckOutput, RunCheck, StopTries
 from sot_tui.fleet.checks.current import get_check_to_show, list_held_by_same_cause
 from sot_tui.fleet.checks.wording import describe_check, explain_check
-from sot_tui.git.checks.check import CheckState
+from sot_tui.git.checks.check import CheckState, WorkCheck
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import OPENING, Dialog
@@ -20,15 +19,8 @@ from sot_tui.screens.list.accepted import is_rejected
 from sot_tui.screens.merges import follow_up
 from sot_tui.screens.widgets.reader import TextViewer
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from textual.app import ComposeResult
-
-    from sot_tui.fleet.lifecycle.phases import TaskStatus
-    from sot_tui.git.checks.check import WorkCheck
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.fleet.lifecycle.phases import TaskStatus
+lazy from sot_tui.screens.window_state import MachineState
 
 
 class CheckDialog(Dialog[bool]):

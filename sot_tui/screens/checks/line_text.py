@@ -1,9 +1,6 @@
 """What an agent's line says about its check."""
 
-from __future__ import annotations
-
 import re
-from typing import TYPE_CHECKING
 
 from sot_tui.fleet.checks.current import get_check_to_show, get_current_check
 from sot_tui.fleet.checks.turn_end import get_headline
@@ -13,9 +10,7 @@ from sot_tui.fleet.lifecycle.phases import RESULT_PROBLEMS, Cause, Phase
 from sot_tui.fleet.status.attention import AttentionReason
 from sot_tui.git.checks.check import CheckState, CheckStep
 from sot_tui.screens.widgets.lines import StyledTextSpan
-
-if TYPE_CHECKING:
-    from sot_tui.fleet.overview import AgentListEntry, AgentListSnapshot
+lazy from sot_tui.fleet.overview import AgentListEntry, AgentListSnapshot
 
 _SHORT = {
     "check passed": "passed",

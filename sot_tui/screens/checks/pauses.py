@@ -1,7 +1,5 @@
 """Notices that the user left a dashboard open and went away. No I/O."""
 
-from __future__ import annotations
-
 from sot_tui.fleet.checks.morning import LONG_ABSENCE_SECS
 from sot_tui.fleet.values.attention import Absence
 

@@ -1,16 +1,10 @@
 """Sends a failed check back to its agent, from the check's dialog or from the round."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from sot_tui.screens.merges import follow_up
 from sot_tui.screens.prompts.sending import start_sending, wait_until_queued
-
-if TYPE_CHECKING:
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.git.checks.check import WorkCheck
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.fleet.overview import AgentListEntry
+lazy from sot_tui.git.checks.check import WorkCheck
+lazy from sot_tui.screens.window_state import MachineState
 
 
 async def send_failure(machine: MachineState, line: AgentListEntry, check: WorkCheck, prompt: str) -> bool:

@@ -1,14 +1,8 @@
 """Finds the period that the summary of the user's last absence covers."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from sot_tui.fleet.checks import morning
 from sot_tui.fleet.values.attention import Absence
-
-if TYPE_CHECKING:
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.screens.window_state import MachineState
 
 
 def find_absence(machine: MachineState) -> Absence:

@@ -6,12 +6,11 @@ small steps. Calls may block, and run in a worker thread. While data is being fe
 lines stay on screen.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Generator
 from functools import partial
 from time import monotonic
-from typing import TYPE_CHECKING
+
+lazy from textual.strip import Strip
 
 from sot_tui.agents.transcripts.reading import format_check, logs
 from sot_tui.agents.transcripts.reading.entries import (
@@ -21,6 +20,7 @@ from sot_tui.agents.transcripts.reading.entries import (
     LogReplacedError,
     PageNotReadyError,
     TranscriptEntry,
+    TranscriptReader,
     entry_matches_query,
     normalize_for_search,
 )
@@ -35,11 +35,6 @@ from sot_tui.screens.conversation.values import (
     VisibleConversationLines,
 )
 from sot_tui.screens.conversation.window import ConversationBlock, EntryKey, LoadedConversationRange
-
-if TYPE_CHECKING:
-    from textual.strip import Strip
-
-    from sot_tui.agents.transcripts.reading.entries import TranscriptReader
 
 SLICE_SECS = 0.04
 """Time budget for one frame. When it runs out, a partial frame is returned."""

@@ -5,15 +5,13 @@ Pages are cached, and the next one is requested before it is needed. Reading a p
 everything else runs on the UI loop.
 """
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import threading
 from collections import deque
+from collections.abc import Callable
 from dataclasses import replace
 from time import monotonic
-from typing import TYPE_CHECKING
 
 from sot_tui.agents.transcripts.reading.entries import (
     ENTRY_KINDS,
@@ -24,11 +22,7 @@ from sot_tui.agents.transcripts.reading.entries import (
     TranscriptReader,
 )
 from sot_tui.engine.client import ConversationPage, EngineClient, ReadConversationPage
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.screens.conversation.values import Transcript
+lazy from sot_tui.screens.conversation.values import Transcript
 
 CACHED_PAGES = 16
 IDLE_CHECK_SECS = 15.0

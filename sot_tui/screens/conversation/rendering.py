@@ -1,12 +1,11 @@
 """Renders conversation entries to lines. The text is untrusted: no control character, link or markup gets through."""
 
-from __future__ import annotations
-
 import os
 import time
+from collections.abc import Mapping, Sequence
 from io import StringIO
 from itertools import starmap
-from typing import TYPE_CHECKING, Any, ClassVar
+from typing import Any, ClassVar
 
 from pygments.token import Comment, Generic, Keyword, Number, String
 from rich import markdown
@@ -22,11 +21,7 @@ from sot_tui.agents.transcripts.reading import entries
 from sot_tui.agents.transcripts.reading.entries import TRIED, TranscriptEntry
 from sot_tui.base.plurals import pluralize
 from sot_tui.screens import show
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
-
-    from sot_tui.screens.conversation.values import RenderOptions
+lazy from sot_tui.screens.conversation.values import RenderOptions
 
 MARKDOWN_CHARS = 30_000
 MARKDOWN_TOKENS = 5000

@@ -1,22 +1,17 @@
 """Values passed between the conversation view and its worker thread. This module imports no Markdown parser."""
 
-from __future__ import annotations
+from collections.abc import Mapping
+from typing import NamedTuple
 
-from typing import TYPE_CHECKING
+lazy from rich.style import Style
+lazy from textual.strip import Strip
 
 from sot_tui.agents import catalog
-from sot_tui.base.light_typing import NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from rich.style import Style
-    from textual.strip import Strip
-
-    from sot_tui.agents.transcripts.reading.entries import TranscriptEntry
-    from sot_tui.engine.client import EngineClient
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.window_state import DashboardState, MachineState
+lazy from sot_tui.agents.transcripts.reading import logs
+lazy from sot_tui.agents.transcripts.reading.entries import TranscriptEntry
+lazy from sot_tui.engine.client import EngineClient
+lazy from sot_tui.fleet.overview import AgentListEntry
+lazy from sot_tui.screens.window_state import DashboardState, MachineState
 
 SEARCHING = "Searching …"
 NO_MORE_MATCHES = "No more matches"
@@ -58,8 +53,6 @@ def transcript_for_agent(dashboard: DashboardState, line: AgentListEntry | None)
     session = line.agent.session if line else None
     if line is None or session is None or not session.transcript:
         return None
-    from sot_tui.agents.transcripts.reading import logs  # noqa: PLC0415  (not needed for the first frame)
-
     if not logs.has_transcript_reader(session.agent):
         return None
     warning = machine.fleet.format_warnings.get(line.agent.id)

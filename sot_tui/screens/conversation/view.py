@@ -4,34 +4,29 @@ It holds only the visible lines. Keys and the mouse queue commands for a `Conver
 them one batch at a time and returns the next frame.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
-from typing import TYPE_CHECKING, ClassVar
+from collections.abc import Callable
+from typing import ClassVar
 
 from rich.style import Style
 from textual import events, work
 from textual.message import Message
 from textual.strip import Strip
 from textual.widget import Widget
+lazy from textual.binding import BindingType
+lazy from textual.selection import Selection
+lazy from textual.timer import Timer
 
 from sot_tui.screens import actions, show
 from sot_tui.screens.conversation.remote_log import RemoteTranscriptReader
 from sot_tui.screens.conversation.values import SEARCHING, RenderOptions, Transcript, VisibleConversationLines
 from sot_tui.screens.widgets.selection import read_selection
 from sot_tui.screens.widgets.step_keys import ScrollKeysMixin
+lazy from sot_tui.screens.conversation import rendering
+lazy from sot_tui.screens.conversation.document import ConversationDocument
 
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from textual.binding import BindingType
-    from textual.selection import Selection
-    from textual.timer import Timer
-
-    from sot_tui.screens.conversation.document import ConversationDocument
-
-    Command = Callable[[ConversationDocument], object]
+type Command = Callable[[ConversationDocument], object]
 
 POLL_SECS = 0.5
 PRELOAD_SECS = 1.0
@@ -51,8 +46,6 @@ def _apply_commands_and_render(
     options: RenderOptions,
     commands: list[Command],
 ) -> tuple[ConversationDocument, VisibleConversationLines]:
-    from sot_tui.screens.conversation.document import ConversationDocument  # noqa: PLC0415  (too slow to import at startup)
-
     document = document or ConversationDocument(transcript, options, remote)
     document.set_render_options(options)
     for command in commands:
@@ -61,8 +54,6 @@ def _apply_commands_and_render(
 
 
 def _load_renderer() -> None:
-    from sot_tui.screens.conversation import rendering  # noqa: PLC0415  (as above)
-
     rendering.preload_markdown_renderer()
 
 

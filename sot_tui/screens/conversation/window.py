@@ -1,24 +1,20 @@
 """The part of a conversation that is in memory, grouped into the blocks that are drawn."""
 
-from __future__ import annotations
-
 from bisect import bisect_right
+from collections.abc import Iterator
 from itertools import groupby
-from typing import TYPE_CHECKING
+from typing import NamedTuple
 
 from sot_tui.agents.transcripts.reading.entries import (
     CALL,
     RESULT,
     TRIED,
+    TranscriptEntry,
+    TranscriptPage,
+    TranscriptReader,
     label_tool_call_with_outcome,
     merge_entry_versions,
 )
-from sot_tui.base.light_typing import NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from sot_tui.agents.transcripts.reading.entries import TranscriptEntry, TranscriptPage, TranscriptReader
 
 EntryKey = tuple[int, int]
 """The position of an entry's record in the log, and the entry's index within that record."""

@@ -1,24 +1,17 @@
 """A confirmation dialog that lists the consequences of an action. Cancel has focus by default."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from textual import on
 from textual.containers import Horizontal, Vertical, VerticalScroll
 from textual.content import Content
 from textual.widgets import Button
+lazy from textual.app import ComposeResult
+lazy from textual.widgets.button import ButtonVariant
 
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.dialogs.yes_no import ConfirmationButton, YesNoDialog
 from sot_tui.screens.widgets.status_lines import KeyHintLine
-
-if TYPE_CHECKING:
-    from textual.app import ComposeResult
-    from textual.widgets.button import ButtonVariant
-
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.screens.window_state import MachineState
 
 DISCARD = 3
 _MAX_LINES = 4

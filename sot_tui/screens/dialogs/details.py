@@ -1,11 +1,8 @@
 """The details dialog: the evidence behind an agent's status, as printed by `sot-tui explain`."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from textual.containers import VerticalScroll
 from textual.content import Content
+lazy from textual.app import ComposeResult
 
 from sot_tui.fleet import explanation, overview
 from sot_tui.screens import show
@@ -14,11 +11,7 @@ from sot_tui.screens.base_screen import Dialog
 from sot_tui.screens.list import wording
 from sot_tui.screens.reviews import status_text
 from sot_tui.screens.widgets.status_lines import KeyHintLine
-
-if TYPE_CHECKING:
-    from textual.app import ComposeResult
-
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.screens.window_state import MachineState
 
 _MAX_WIDTH = 90
 _LABEL_CELLS = 13

@@ -1,18 +1,13 @@
 """How the palette and the help name an action, and what else their searches find."""
 
-from __future__ import annotations
-
 import re
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from sot_tui.keys.recipes import RECIPES, Recipe
 from sot_tui.keys.search import Searchable
 from sot_tui.keys.search_words import list_actions_behind_the_list, list_search_words
 from sot_tui.screens import actions
-from sot_tui.screens.actions import KeyContext
-
-if TYPE_CHECKING:
-    from sot_tui.screens.actions import UserAction
+from sot_tui.screens.actions import KeyContext, UserAction
 
 _NAMES = {"compose": "new message", "broadcast": "to all", "open_settings": "Open settings"}
 """Display names for actions that have no key hint label and whose internal name is unsuitable."""

@@ -3,12 +3,10 @@
 The user can approve it only after every line has been displayed.
 """
 
-from __future__ import annotations
-
 from time import monotonic
-from typing import TYPE_CHECKING
 
 from textual import on
+lazy from textual.app import ComposeResult
 
 from sot_tui.agents.channels.effects import DENY
 from sot_tui.engine.client import CommandOutcome
@@ -19,12 +17,8 @@ from sot_tui.screens.answers.questions import FREE_TEXT, NO_KEY, SUBMIT_KEY, TER
 from sot_tui.screens.answers.view import AgentQuestionView
 from sot_tui.screens.base_screen import BaseScreen
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine, list_actions_for_key_hints
-
-if TYPE_CHECKING:
-    from textual.app import ComposeResult
-
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.fleet.overview import AgentListEntry
+lazy from sot_tui.screens.window_state import MachineState
 
 _OTHER_ROWS = 4
 """Rows used by the top bar, the heading, the message line and the key hints."""

@@ -1,18 +1,17 @@
 """The one step of a hand-over: who takes over, what goes to which vendor, and the successor's first prompt."""
 
-from __future__ import annotations
-
 import os
+from collections.abc import Sequence
 from time import monotonic
-from typing import TYPE_CHECKING
+from typing import NamedTuple
 
 from textual import on
 from textual.containers import Vertical
 from textual.content import Content
 from textual.events import Resize
+lazy from textual.app import ComposeResult
 
 from sot_tui.agents import catalog
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.base.plurals import pluralize
 from sot_tui.base.text import short_hash
 from sot_tui.engine.client import UNSENT_PROMPT, HandOverPlan, HandOverWork
@@ -28,15 +27,8 @@ from sot_tui.screens.text_box.box import TextBox
 from sot_tui.screens.text_box.field_draft import FieldDraft
 from sot_tui.screens.widgets.lines import LineList, StyledTextSpan, fit_span
 from sot_tui.screens.widgets.status_lines import KeyHintLine
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from textual.app import ComposeResult
-
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.window_state import MachineState
-
+lazy from sot_tui.fleet.overview import AgentListEntry
+lazy from sot_tui.screens.window_state import MachineState
 
 _MAX_WIDTH = 76
 _LABEL_CELLS = 7

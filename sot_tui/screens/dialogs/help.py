@@ -1,23 +1,17 @@
 """The help dialog. It can be searched, and clicking a key runs it, so every action works with a mouse."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from textual import on
 from textual.containers import VerticalScroll
 from textual.content import Content
 from textual.geometry import Spacing
+lazy from textual.app import ComposeResult
+lazy from textual.events import Click
 
 from sot_tui.screens import actions, show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import MEDIUM_FROM, BaseScreen, Dialog
 from sot_tui.screens.dialogs.help_content import KEY_CELLS, HelpContent, HelpEntry, HelpSection
 from sot_tui.screens.widgets.filter import FilterLine
-
-if TYPE_CHECKING:
-    from textual.app import ComposeResult
-    from textual.events import Click
 
 _MAX_WIDTH = 84
 _FRAME_CELLS = 6

@@ -1,8 +1,6 @@
 """What the help says about a screen: its first page, all its keys and symbols, and the results of a search."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from sot_tui.fleet.overview import STATE_LABELS
 from sot_tui.fleet.values.states import State
@@ -12,9 +10,7 @@ from sot_tui.screens import actions, show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.dialogs import findable
 from sot_tui.screens.terminals.reserved_keys import format_key
-
-if TYPE_CHECKING:
-    from sot_tui.screens.base_screen import BaseScreen
+lazy from sot_tui.screens.base_screen import BaseScreen
 
 KEY_CELLS = 14
 _KEY_STYLE = "b $accent"

@@ -1,13 +1,10 @@
 """A dialog for giving an agent a custom name and a one-line note. The name is shown instead of its title."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from textual import on
 from textual.containers import Vertical
 from textual.content import Content
 from textual.widgets import Input
+lazy from textual.app import ComposeResult
 
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
@@ -15,11 +12,7 @@ from sot_tui.screens.base_screen import Dialog
 from sot_tui.screens.text_box.field_draft import FieldDraft, note_restored
 from sot_tui.screens.widgets.field import TextField
 from sot_tui.screens.widgets.status_lines import KeyHintLine
-
-if TYPE_CHECKING:
-    from textual.app import ComposeResult
-
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.screens.window_state import MachineState
 
 _HEADING = "[b]Name[/] [$second]for $name; it replaces the title[/]"
 

@@ -1,14 +1,12 @@
 """A dialog for answering an agent's request with free text. The text is a draft until it is sent."""
 
-from __future__ import annotations
-
 import re
-from typing import TYPE_CHECKING
 
 from textual import on
 from textual.containers import Vertical
 from textual.content import Content
 from textual.widgets import Input
+lazy from textual.app import ComposeResult
 
 from sot_tui.agents.channels.request_form import PERMISSION
 from sot_tui.engine.client import UNSENT_PROMPT
@@ -20,13 +18,9 @@ from sot_tui.screens.prompts.recipients import make_draft_for_agent
 from sot_tui.screens.text_box.field_draft import FieldDraft
 from sot_tui.screens.widgets.field import TextField
 from sot_tui.screens.widgets.status_lines import KeyHintLine, list_actions_for_key_hints
-
-if TYPE_CHECKING:
-    from textual.app import ComposeResult
-
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.answers.questions import AgentQuestion
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.fleet.overview import AgentListEntry
+lazy from sot_tui.screens.answers.questions import AgentQuestion
+lazy from sot_tui.screens.window_state import MachineState
 
 
 class TextAnswerDialog(Dialog[bool]):

@@ -5,13 +5,13 @@ reason, which is also shown if it is chosen. Names and summaries are untrusted, 
 strings, which Textual's palette would parse as markup.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable, Iterator, Sequence
 from functools import partial
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from textual.command import CommandPalette, DiscoveryHit, Hit, Hits, Provider
 from textual.content import Content
+lazy from textual.app import App, ComposeResult
 
 from sot_tui.keys.search import Searchable, rank
 from sot_tui.screens import actions, show
@@ -21,13 +21,7 @@ from sot_tui.screens.dialogs import findable
 from sot_tui.screens.list import wording
 from sot_tui.screens.list.nav import AgentListScreen
 from sot_tui.screens.widgets.top_bar import TopBar
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Sequence
-
-    from textual.app import App, ComposeResult
-
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.screens.window_state import MachineState
 
 MAX_INITIAL_AGENTS = 60
 """Maximum number of agents listed before anything is typed; about as many as one user runs."""

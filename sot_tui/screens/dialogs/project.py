@@ -4,36 +4,30 @@ Accepting approves the commands, so it is possible only while every one of them 
 once the scripts that they run have been shown.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from textual import on, work
 from textual.containers import Horizontal, Vertical, VerticalScroll
 from textual.content import Content
 from textual.widgets import Button, OptionList, TextArea
+lazy from textual.app import ComposeResult
+lazy from textual.events import Key
 
 from sot_tui.engine.client import AnswerProjectQuestion, ReadProjectQuestion
 from sot_tui.git.working_copy.values import OfferedStep, ProjectQuestion, ProjectRecipe
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
-from sot_tui.screens.base_screen import OPENING
+from sot_tui.screens.base_screen import OPENING, BaseScreen
 from sot_tui.screens.dialogs.yes_no import ConfirmationButton, YesNoDialog
 from sot_tui.screens.text_box.field_draft import FieldDraft, note_restored
 from sot_tui.screens.text_box.sanitized import SanitizedTextArea
 from sot_tui.screens.widgets.radio_choice import RadioGroup, RadioOption
 from sot_tui.screens.widgets.status_lines import KeyHintLine
 from sot_tui.screens.widgets.tick_list import TickList
-
-if TYPE_CHECKING:
-    from textual.app import ComposeResult
-    from textual.events import Key
-
-    from sot_tui.screens.base_screen import BaseScreen
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.screens.window_state import MachineState
 
 _FIELDS = {
     "copy": ("Copy", "None. Name ignored files, such as .env"),

@@ -6,14 +6,11 @@ dialog gives the same advice as the command line's FAILED message. Any process t
 stale lock first, and the dialog then says so.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from textual import on, work
 from textual.containers import Horizontal, Vertical
 from textual.content import Content
 from textual.widgets import Button
+lazy from textual.app import ComposeResult
 
 from sot_tui.base.clock import format_age
 from sot_tui.engine.client import (
@@ -29,11 +26,7 @@ from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.dialogs.yes_no import ConfirmationButton, YesNoDialog
 from sot_tui.screens.widgets.status_lines import KeyHintLine, list_actions_for_key_hints
-
-if TYPE_CHECKING:
-    from textual.app import ComposeResult
-
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.screens.window_state import MachineState
 
 _LABEL_CELLS = 8
 _FIELD_LINES = 4

@@ -4,30 +4,30 @@ Each setup is offered once if it is missing on the dashboard's own machine. The 
 the selected agent's machine. Nothing is written or sent until the user confirms.
 """
 
-from __future__ import annotations
-
 import os
 from asyncio import to_thread
-from typing import TYPE_CHECKING
 
 from textual import on
 from textual.widgets import Input
+lazy from textual.app import App
 
 from sot_tui.base import user_input
-from sot_tui.engine.client import ApplyHookSetup, ApplyPushSetup, CommandOutcome, PreviewHookSetup, PreviewPushSetup
+from sot_tui.engine.client import (
+    ApplyHookSetup,
+    ApplyPushSetup,
+    CommandOutcome,
+    PreviewHookSetup,
+    PreviewPushSetup,
+    PushSetupPreview,
+)
 from sot_tui.fleet.user_marks import SCREEN
 from sot_tui.screens import show
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.widgets.field import TextField
 from sot_tui.setup import missing_steps, other_terminals
-
-if TYPE_CHECKING:
-    from textual.app import App
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.engine.client import PushSetupPreview
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.screens.window_state import MachineState
 
 SERVER = "https://ntfy.sh"
 _OFFERS = {

@@ -1,12 +1,9 @@
 """The theme picker. It previews the highlighted theme and remembers the chosen one."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from textual import on
 from textual.containers import Vertical
 from textual.content import Content
+lazy from textual.app import ComposeResult
 
 from sot_tui.fleet.user_marks import SCREEN
 from sot_tui.screens import show
@@ -14,9 +11,6 @@ from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import Dialog
 from sot_tui.screens.widgets.lines import LineList, StyledTextSpan
 from sot_tui.screens.widgets.status_lines import KeyHintLine
-
-if TYPE_CHECKING:
-    from textual.app import ComposeResult
 
 
 class ThemePicker(Dialog[None]):

@@ -7,30 +7,22 @@ The user may type text meant for an agent while the agent list has focus. An `x`
 confirmation, and a later `y` would accept it. So `y` confirms only if it looks like an answer, not part of a word.
 """
 
-from __future__ import annotations
-
 import math
-from typing import TYPE_CHECKING
+from collections.abc import Sequence
 
 from textual import on
 from textual.containers import VerticalScroll
 from textual.content import Content
 from textual.events import Key, Resize, Show
 from textual.widgets import Button
+lazy from textual.timer import Timer
+lazy from textual.widgets.button import ButtonVariant
 
 from sot_tui.screens import actions
 from sot_tui.screens.answers import guards
 from sot_tui.screens.answers.guards import PAUSE_SECS
 from sot_tui.screens.base_screen import Dialog
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from textual.timer import Timer
-    from textual.widgets.button import ButtonVariant
-
-    from sot_tui.screens.window_state import MachineState
-
+lazy from sot_tui.screens.window_state import MachineState
 
 NEXT_LETTER_SECS = 0.3
 """A `y` pressed just after the question appeared waits this long, and is dropped if another key follows."""

@@ -3,15 +3,15 @@
 Each screen shows one machine, whose engine searches the logs.
 """
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING, ClassVar
+from collections.abc import Callable
+from typing import ClassVar
 
 from textual import on, work
 from textual.containers import Vertical
 from textual.content import Content
 from textual.widgets import Input
+lazy from textual.app import ComposeResult
 
 from sot_tui.agents import catalog
 from sot_tui.agents.transcripts import text_search
@@ -28,14 +28,8 @@ from sot_tui.screens.widgets.field import TextField
 from sot_tui.screens.widgets.lines import LineList, StyledTextSpan
 from sot_tui.screens.widgets.split_view import SplitView
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from textual.app import ComposeResult
-
-    from sot_tui.engine.client import ConversationSearchHit
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.engine.client import ConversationSearchHit
+lazy from sot_tui.screens.window_state import MachineState
 
 DEBOUNCE_SECS = 0.12
 

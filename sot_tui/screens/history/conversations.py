@@ -1,11 +1,11 @@
 """The screen that searches all past conversations. With no search terms, it lists the newest ones."""
 
-from __future__ import annotations
-
 import os
+from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
-from typing import TYPE_CHECKING
+
+lazy from textual.app import App
 
 from sot_tui.agents.transcripts import text_search
 from sot_tui.agents.transcripts.reading import logs
@@ -18,13 +18,7 @@ from sot_tui.screens.conversation.values import Transcript, get_client_if_machin
 from sot_tui.screens.history.browser import HistoryBrowser
 from sot_tui.screens.history.finished import FinishedWorkScreen
 from sot_tui.screens.widgets.lines import LineNumberKeys, StyledTextSpan
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from textual.app import App
-
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.screens.window_state import MachineState
 
 
 class ConversationHistoryScreen(HistoryBrowser):

@@ -3,11 +3,10 @@
 Its first line sums up the user's last absence.
 """
 
-from __future__ import annotations
-
 import os
 import time
-from typing import TYPE_CHECKING, NamedTuple
+from collections.abc import Sequence
+from typing import NamedTuple
 
 from sot_tui.agents.transcripts import text_search
 from sot_tui.agents.transcripts.reading.entries import ANSWER, NOTE, PROMPT, TranscriptEntry
@@ -20,12 +19,7 @@ from sot_tui.screens.conversation.values import Transcript
 from sot_tui.screens.history import week
 from sot_tui.screens.history.browser import HistoryBrowser
 from sot_tui.screens.widgets.lines import StyledTextSpan, fit_span
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.fleet.values.fleet import Fleet
-
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 _ABSENCE = "away"
 """The list key of the line about the absence."""

@@ -3,30 +3,30 @@
 Asks the user how to proceed if, for example, its folder is in use or its worktree was removed.
 """
 
-from __future__ import annotations
-
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import partial
-from typing import TYPE_CHECKING
 
 from sot_tui.agents.conversations import PastConversation
 from sot_tui.base import paths
 from sot_tui.base.task_text import make_unique, make_worktree_name
-from sot_tui.engine.client import CreateFolderForResume, CreateRow, FindAlternativeResumeFolders, ListFolders
+from sot_tui.engine.client import (
+    ConversationSearchHit,
+    CreateFolderForResume,
+    CreateRow,
+    FindAlternativeResumeFolders,
+    FolderSuggestions,
+    ListFolders,
+)
 from sot_tui.fleet import explanation
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.terminals import describe_how_program_ended, occupies_folder
 from sot_tui.screens.dialogs.confirm import ChoiceDialog, ConfirmDialog, Dangerous
 from sot_tui.screens.start_form.starter import start_with_free_worktree_name
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
-
-    from sot_tui.agents.sessions.session import Session
-    from sot_tui.engine.client import ConversationSearchHit, FolderSuggestions
-    from sot_tui.fleet.values.terminals import RowSnapshot
-    from sot_tui.screens.base_screen import BaseScreen
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.agents.sessions.session import Session
+lazy from sot_tui.fleet.values.terminals import RowSnapshot
+lazy from sot_tui.screens.base_screen import BaseScreen
+lazy from sot_tui.screens.window_state import MachineState
 
 
 def find_open_session(machine_state: MachineState, hit: ConversationSearchHit) -> Session | None:

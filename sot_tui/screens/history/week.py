@@ -1,20 +1,14 @@
 """Joins the week's tasks with their turns, so that each is listed once. No I/O."""
 
-from __future__ import annotations
-
 import os
 from collections import Counter, defaultdict
-from typing import TYPE_CHECKING, NamedTuple
+from collections.abc import Iterable, Mapping, Sequence
+from typing import NamedTuple
 
 from sot_tui.agents.transcripts import text_search
 from sot_tui.base.clock import format_duration
 from sot_tui.base.plurals import pluralize
-from sot_tui.engine.client import LANDED, STILL_OPEN
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping, Sequence
-
-    from sot_tui.engine.client import FinishedTask, FinishedTasksThisWeek, PastTask
+from sot_tui.engine.client import LANDED, STILL_OPEN, FinishedTask, FinishedTasksThisWeek, PastTask
 
 
 class WeekItem(NamedTuple):

@@ -1,21 +1,17 @@
 """Overrides of private methods of Textual's `App`, and access to its driver."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from textual.app import App
 from textual.css.query import NoMatches
 from textual.worker import WorkerFailed
+lazy from rich.console import RenderableType
+lazy from textual.filter import LineFilter
+lazy from textual.screen import Screen
+lazy from textual.timer import Timer, TimerCallback
 
 from sot_tui.screens.internals.compositor import ScreenUpdate
 from sot_tui.screens.internals.terminal_driver import TerminalDriver
-
-if TYPE_CHECKING:
-    from rich.console import RenderableType
-    from textual.filter import LineFilter
-    from textual.screen import Screen
-    from textual.timer import Timer, TimerCallback
 
 
 def get_terminal_driver(app: App[Any]) -> TerminalDriver | None:

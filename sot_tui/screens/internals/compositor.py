@@ -1,16 +1,10 @@
 """A faster replacement for Textual's compositor, and readers for the updates that it produces."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Iterator
 
 from textual._compositor import ChopsUpdate, Compositor, LayoutUpdate
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from textual.geometry import Region
-    from textual.strip import Strip
+lazy from textual.geometry import Region
+lazy from textual.strip import Strip
 
 ScreenUpdate = LayoutUpdate | ChopsUpdate
 """Textual's update of the whole screen, or of parts of it."""

@@ -1,25 +1,18 @@
 """Textual's input parser, changed so that each key and paste can be forwarded to an agent as the user made it."""
 
-from __future__ import annotations
-
 import re
-from typing import TYPE_CHECKING
+from collections.abc import Iterable
 
 from textual import events
 from textual._time import get_time
 from textual._xterm_parser import XTermParser
 from textual.keys import Keys
+lazy from textual.message import Message
 
 from sot_tui.screens.internals.outer_colours import OSC, OuterColours
 from sot_tui.screens.keyboard import reports
 from sot_tui.screens.terminals import key_values
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from textual.message import Message
-
-    from sot_tui.engine.client import KeyPress
+lazy from sot_tui.engine.client import KeyPress
 
 _IDLE_S = 0.1
 """Seconds after which a lone ESC counts as the Escape key and not as the start of a sequence."""

@@ -1,7 +1,5 @@
 """Reads the replies of the user's terminal to a query for its default colours. Textual would take them for keys."""
 
-from __future__ import annotations
-
 import re
 
 from sot_tui.wake.default_colours import DARK, LIGHT, DefaultColours

@@ -7,8 +7,6 @@
   In the background the dashboard leaves the terminal alone, and it takes it again after `fg`.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import select
@@ -18,15 +16,17 @@ import sys
 import threading
 import weakref
 from codecs import getincrementaldecoder
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from queue import Full
-from typing import TYPE_CHECKING
 
 from rich.color import ColorSystem
 from textual import constants
 from textual._ansi_sequences import SYNC_END, SYNC_START
 from textual._time import get_time
 from textual.drivers.linux_driver import LinuxDriver
+lazy from textual.app import App
+lazy from textual.message import Message
 
 from sot_tui.screens.internals.key_parser import SIDE_MARGINS_QUERY, KeyParser, reinterpret_cursor_report_as_f3_key
 from sot_tui.screens.internals.outer_colours import COLOURS_QUERY, OuterColours
@@ -34,14 +34,7 @@ from sot_tui.screens.output.escape_writer import RESET_STYLE
 from sot_tui.screens.output.frame_encoder import FrameEncoder, has_background_colour_erase
 from sot_tui.screens.terminal_tab import TerminalTabUpdater
 from sot_tui.setup import raw_terminal
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
-
-    from textual.app import App
-    from textual.message import Message
-
-    from sot_tui.screens.internals.compositor import ScreenUpdate
+lazy from sot_tui.screens.internals.compositor import ScreenUpdate
 
 _READ_BYTES = 4096
 """Bytes per read. A large paste takes several reads."""

@@ -5,12 +5,10 @@ zero-width joiner for part of an emoji. Text that is laid out by those widths ha
 less, such as kitty, is handled in `screens/output/`.
 """
 
-from __future__ import annotations
-
 import unicodedata
+from collections.abc import Iterator
 from functools import cache
 from itertools import groupby
-from typing import TYPE_CHECKING
 
 from rich import cells
 from rich._unicode_data import load as load_cell_table
@@ -18,9 +16,6 @@ from rich.segment import Segment
 
 from sot_tui.base.text import ZERO_WIDTH_JOINER, is_spelling_joiner
 from sot_tui.wake.cells import WIDTHS
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 _NON_JOINER = "\u200c"
 _LAST_SPACING_MARK = 0x1FFFF

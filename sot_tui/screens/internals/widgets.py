@@ -3,27 +3,22 @@
 Rich caches escape codes in a style, and Textual's strips draw from the same attributes.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Any
+from collections.abc import Hashable, Mapping, Sequence
+from typing import Any
 
 from textual._styles_cache import StylesCache
 from textual.events import Paste
 from textual.geometry import Region, Size
 from textual.screen import Screen
 from textual.strip import Strip
+lazy from rich.color import ColorSystem
+lazy from rich.console import Console
+lazy from rich.style import Style
+lazy from textual.message_pump import MessagePump
+lazy from textual.widget import Widget
+lazy from textual.widgets import TextArea
 
 from sot_tui.screens.internals.compositor import CroppingCompositor
-
-if TYPE_CHECKING:
-    from collections.abc import Hashable, Mapping, Sequence
-
-    from rich.color import ColorSystem
-    from rich.console import Console
-    from rich.style import Style
-    from textual.message_pump import MessagePump
-    from textual.widget import Widget
-    from textual.widgets import TextArea
 
 
 class PatchedScreen[T](Screen[T]):

@@ -3,15 +3,11 @@ r"""Makes the keys that move or delete by word treat marks and joiners as parts 
 Textual goes by `\w`, which matches neither. It would stop at every vowel sign of a Hindi word.
 """
 
-from __future__ import annotations
-
 import re
 import unicodedata
 from functools import cache
-from typing import TYPE_CHECKING
 
-if TYPE_CHECKING:
-    from textual.widgets import Input, TextArea
+lazy from textual.widgets import Input, TextArea
 
 _COMMON_MARKS = range(0x300, 0x1E00)
 """The code points that hold the marks of nearly all living scripts. Scanning all of Unicode would delay a dialog."""

@@ -1,7 +1,5 @@
 """Decides which key of a US keyboard a character of another layout stands for in a shortcut. Pure functions."""
 
-from __future__ import annotations
-
 _US_SHIFTED_SIGNS = dict(zip("`1234567890-=[]\\;',./", '~!@#$%^&*()_+{}|:"<>?', strict=True))
 _STANDARD_POSITIONS = {
     **dict(zip("йцукенгшщзхъфывапролджэячсмитьбюії", "qwertyuiop[]asdfghjkl;'zxcvbnm,.s]", strict=True)),

@@ -9,8 +9,6 @@ Besides plain characters, terminals have two encodings:
 Terminals leave out different fields, so what was typed must often be worked out from the others.
 """
 
-from __future__ import annotations
-
 import re
 import sys
 import unicodedata

@@ -1,10 +1,7 @@
 """Lets the dashboard's letter keys work on any layout, or says why they cannot."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from textual.events import Key, Paste
+lazy from textual.screen import Screen
 
 from sot_tui.screens import actions
 from sot_tui.screens.base_screen import BaseScreen, has_focused_text_field
@@ -12,12 +9,8 @@ from sot_tui.screens.internals.key_parser import get_original_key_press, get_us_
 from sot_tui.screens.keyboard.layouts import is_latin
 from sot_tui.screens.keyboard.reports import is_text_character
 from sot_tui.screens.terminals.key_values import format_textual_key_name
-
-if TYPE_CHECKING:
-    from textual.screen import Screen
-
-    from sot_tui.engine.client import KeyPress
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.engine.client import KeyPress
+lazy from sot_tui.screens.window_state import MachineState
 
 
 class LayoutAdapter:

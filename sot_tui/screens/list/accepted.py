@@ -6,13 +6,11 @@ mark is cleared once the engine has stored the acceptance. It has nothing to do 
 Only merging acts on accepted tasks. A prompt or an ending must not reach tasks that were accepted hours ago.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Coroutine
 from itertools import takewhile
-from typing import TYPE_CHECKING
 
-from sot_tui.engine.client import AcceptTask, RejectTask, ReopenTask
+from sot_tui.engine.client import AcceptTask, CommandOutcome, RejectTask, ReopenTask
 from sot_tui.fleet.lifecycle.phases import Phase
 from sot_tui.fleet.machine_keys import split_machine_and_key
 from sot_tui.fleet.overview import AgentListEntry, AgentListSection
@@ -20,13 +18,8 @@ from sot_tui.fleet.queries.accepted_tasks import select_accepted_work
 from sot_tui.git.checks.check import CheckState
 from sot_tui.screens.merges import obstacle_text
 from sot_tui.screens.reviews.status_text import does_merge_key_commit, find_git_status
-
-if TYPE_CHECKING:
-    from collections.abc import Coroutine
-
-    from sot_tui.engine.client import CommandOutcome
-    from sot_tui.git.status import GitStatus
-    from sot_tui.screens.window_state import DashboardState, MachineState
+lazy from sot_tui.git.status import GitStatus
+lazy from sot_tui.screens.window_state import DashboardState, MachineState
 
 
 def is_accepted(line: AgentListEntry) -> bool:

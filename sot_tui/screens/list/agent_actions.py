@@ -1,9 +1,7 @@
 """The list's actions that start, stop or change agents. Their screens are imported on first use."""
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING
+from collections.abc import Callable
 
 from sot_tui.engine.client import AllowRequests, SetAwayMode
 from sot_tui.fleet.planned.permissions import list_identical_requests
@@ -11,15 +9,17 @@ from sot_tui.fleet.status.attention import is_snoozed
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.base_screen import OPENING, ActionGroup, BaseScreen, in_worker
 from sot_tui.screens.list import accepted
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.list.availability import ActionAvailability
-    from sot_tui.screens.list.focus.terminal_focus import TerminalFocusController
-    from sot_tui.screens.list.selection import AgentSelection
-    from sot_tui.screens.machines.connections import MachineConnections
+lazy from sot_tui.fleet.overview import AgentListEntry
+lazy from sot_tui.screens.dialogs import set_up
+lazy from sot_tui.screens.dialogs.confirm import ConfirmDialog
+lazy from sot_tui.screens.dialogs.project import open_project_dialog
+lazy from sot_tui.screens.list import ending, lifecycle, limits
+lazy from sot_tui.screens.list.availability import ActionAvailability
+lazy from sot_tui.screens.list.focus.terminal_focus import TerminalFocusController
+lazy from sot_tui.screens.list.lifecycle import choose_start_folder
+lazy from sot_tui.screens.list.selection import AgentSelection
+lazy from sot_tui.screens.machines.connections import MachineConnections
+lazy from sot_tui.screens.machines.dialog import MachinesDialog
 
 
 class AgentActions(ActionGroup):
@@ -68,8 +68,6 @@ class AgentActions(ActionGroup):
     @in_worker("answer")
     async def action_allow_all(self) -> None:
         """After one confirmation, allow the selected agent's command for every task that asks for the same one."""
-        from sot_tui.screens.dialogs.confirm import ConfirmDialog
-
         line = self.selection.get_selected_entry_or_raise()
         machine = self.selection.selected_agent_machine_state
         requests = list_identical_requests(machine.fleet, line.agent)
@@ -103,16 +101,11 @@ class AgentActions(ActionGroup):
 
     @in_worker("new")
     async def action_new_agent(self) -> None:
-        from sot_tui.screens.list import lifecycle
-
         self.terminal.focus_list()
         await lifecycle.start_agent(self._screen, self.selection, self.terminal_size())
 
     @in_worker(OPENING)
     async def action_machines(self) -> None:
-        from sot_tui.screens.list import lifecycle
-        from sot_tui.screens.machines.dialog import MachinesDialog
-
         state = self.machine_state
         if self.connections is None or state.dashboard.only_machine:
             state.show_error("This window shows one machine. Open sot-tui without --on to see them all")
@@ -124,8 +117,6 @@ class AgentActions(ActionGroup):
 
     @in_worker(OPENING)
     async def action_shell(self) -> None:
-        from sot_tui.screens.list import lifecycle
-
         dashboard = self.machine_state.dashboard
         await lifecycle.open_shell_for_selection(dashboard, self.selection, self.terminal, self.terminal_size())
 
@@ -146,8 +137,6 @@ class AgentActions(ActionGroup):
 
     @in_worker("leave")
     async def _end_agents(self) -> None:
-        from sot_tui.screens.list import ending
-
         await ending.end_agents(
             self._screen,
             self.selection.marked_or_selected_entries,
@@ -156,38 +145,27 @@ class AgentActions(ActionGroup):
 
     @in_worker(OPENING)
     async def action_run_again(self) -> None:
-        from sot_tui.screens.list import lifecycle
-
         await lifecycle.restart_ended_agent(
             self._screen, self.selection.get_selected_entry_or_raise(), self.terminal_size
         )
 
     def action_interrupt(self) -> None:
-        from sot_tui.screens.list import limits
-
         line = self.selection.get_selected_entry_or_raise()
         self._screen.start_worker(lambda: limits.interrupt_agent(self._screen, line))
 
     def action_continue_agents(self) -> None:
-        from sot_tui.screens.list import limits
-
         line = self.selection.selected_entry
         identity = self.selection.identity
         self._screen.start_worker(lambda: limits.continue_stopped_agents(self._screen, line, identity))
 
     @in_worker(OPENING)
     async def action_account(self) -> None:
-        from sot_tui.screens.list import limits
-
         await limits.change_agent_account(
             self._screen, self.selection.get_selected_entry_or_raise(), self.selection.identity
         )
 
     @in_worker(OPENING)
     async def action_set_up_project(self) -> None:
-        from sot_tui.screens.dialogs.project import open_project_dialog
-        from sot_tui.screens.list.lifecycle import choose_start_folder
-
         await open_project_dialog(self._screen, *choose_start_folder(self.machine_state.dashboard, self.selection))
 
     def action_set_up_terminals(self) -> None:
@@ -198,8 +176,6 @@ class AgentActions(ActionGroup):
 
     @in_worker(OPENING)
     async def _open_hook_or_push_setup(self, *, hooks: bool) -> None:
-        from sot_tui.screens.dialogs import set_up
-
         if self.dashboard.home is None:
             self.machine_state.show_error("Nothing can be set up from this window")
         else:

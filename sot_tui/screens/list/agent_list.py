@@ -5,17 +5,15 @@ selected, or has stopped needing the user. The order is kept while the user is m
 is over the list, every row keeps its entry (`rows/held.py`).
 """
 
-from __future__ import annotations
-
+from collections.abc import Mapping, Sequence
 from itertools import groupby
 from operator import attrgetter
 from time import monotonic
-from typing import TYPE_CHECKING
+from typing import NamedTuple
 
 from textual import events, on
 from textual.message import Message
 
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.fleet.overview import AgentListEntry, AgentListSection, SortKey
 from sot_tui.fleet.values.registry import RegistryReadStatus
 from sot_tui.screens import show
@@ -26,11 +24,7 @@ from sot_tui.screens.list.rows import table
 from sot_tui.screens.list.rows.held import HeldRows
 from sot_tui.screens.list.rows.parts import BLURRED_CURSOR, FOCUSED_CURSOR, Columns, EntryAppearance
 from sot_tui.screens.widgets.lines import LineList, StyledTextSpan
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
-
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.screens.window_state import MachineState
 
 HOLD_SECS = 3.0
 """How long the selected entry keeps its position after the cursor has moved."""

@@ -5,10 +5,11 @@ appears without any action by the user. An answer that also applies to later req
 answer, the next open question is selected, except after a refusal or a start-up question.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from time import monotonic
-from typing import TYPE_CHECKING, Protocol
+from typing import Protocol
+
+lazy from textual.content import Content
 
 from sot_tui.agents.channels.effects import DENY
 from sot_tui.agents.channels.request_form import PERMISSION
@@ -16,20 +17,25 @@ from sot_tui.engine.client import CommandOutcome
 from sot_tui.fleet.values.states import State
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.answers import guards, rows, sending
-from sot_tui.screens.answers.questions import FREE_TEXT, NO_KEY, SUBMIT_KEY, TERMINAL_KEY, TICK
+from sot_tui.screens.answers.questions import (
+    FREE_TEXT,
+    NO_KEY,
+    SUBMIT_KEY,
+    TERMINAL_KEY,
+    TICK,
+    AgentQuestion,
+    AnswerOption,
+)
 from sot_tui.screens.list import wording
 from sot_tui.screens.terminals.question_placement import ShownQuestionState
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from textual.content import Content
-
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.answers.questions import AgentQuestion, AnswerOption
-    from sot_tui.screens.answers.view import AgentQuestionView
-    from sot_tui.screens.base_screen import BaseScreen
-    from sot_tui.screens.terminals.view import TerminalView
+lazy from sot_tui.fleet.overview import AgentListEntry
+lazy from sot_tui.screens.answers.view import AgentQuestionView
+lazy from sot_tui.screens.base_screen import BaseScreen
+lazy from sot_tui.screens.dialogs.confirm import ConfirmDialog, Dangerous
+lazy from sot_tui.screens.dialogs.full_screen_question import FullScreenQuestionScreen
+lazy from sot_tui.screens.dialogs.own_words import TextAnswerDialog
+lazy from sot_tui.screens.terminals.view import TerminalView
+lazy from sot_tui.wake.dialog import is_startup_dialog
 
 
 class SelectedAgent(Protocol):
@@ -233,8 +239,6 @@ class QuestionAnswerer:
             self._screen.update_key_hint_line()
 
     async def _ask_for_answer_on_full_screen(self, line: AgentListEntry, question: AgentQuestion) -> str:
-        from sot_tui.screens.dialogs.full_screen_question import FullScreenQuestionScreen  # noqa: PLC0415  (not in the first frame)
-
         # The user may have moved on while the question was fetched.
         if not self._screen.is_active or self._is_typing() or not self._is_selected(line.identity):
             return ""
@@ -249,8 +253,6 @@ class QuestionAnswerer:
         self, line: AgentListEntry, question: AgentQuestion, answer: AnswerOption
     ) -> None:
         """Select the next open question, unless the user's next key is probably meant for this one."""
-        from sot_tui.wake.dialog import is_startup_dialog  # noqa: PLC0415  (not in the first frame)
-
         machine_state = self._machine_state.dashboard.get_machine(line)
         request = question.request
         current = machine_state.find_agent_list_entry(line.identity)
@@ -282,8 +284,6 @@ async def confirm_and_send_answer(
     screen: BaseScreen[None], line: AgentListEntry, question: AgentQuestion, answer: AnswerOption
 ) -> bool:
     """Send an answer, after confirmation if needed, and return whether it was accepted."""
-    from sot_tui.screens.dialogs.own_words import TextAnswerDialog  # noqa: PLC0415  (not in the first frame)
-
     machine_state = screen.machine_state.dashboard.get_machine(line)
     if answer.effect == FREE_TEXT:
         return await screen.push_screen_and_await_result(TextAnswerDialog(machine_state, line, question))
@@ -300,8 +300,6 @@ async def confirm_and_send_answer(
 async def _ask_user_to_confirm_answer(
     screen: BaseScreen[None], line: AgentListEntry, question: AgentQuestion, answer: AnswerOption
 ) -> bool:
-    from sot_tui.screens.dialogs.confirm import ConfirmDialog, Dangerous  # noqa: PLC0415  (not in the first frame)
-
     machine_state = screen.machine_state.dashboard.get_machine(line)
     opened_at = monotonic()
     text = answer.confirmation

@@ -12,19 +12,14 @@ Below, an "entry" is one agent or task, a "row" is one row of the screen, and a 
 needs the user. An entry is passed in as its first row, and is then expanded to as many rows as it gets.
 """
 
-from __future__ import annotations
-
 from collections import Counter
+from collections.abc import Collection, Sequence
 from enum import Enum, auto
 from itertools import groupby
 from operator import attrgetter
-from typing import TYPE_CHECKING
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.fleet.overview import AgentListSection
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Sequence
 
 SCROLLED_ROWS = 3
 """The fewest rows in which a list can scroll: an entry, with a count of the hidden ones above and below it."""

@@ -1,8 +1,6 @@
 """Decides which main screen actions are possible now, which of them get a key hint, and how hints are labelled."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Sequence
 
 from sot_tui.comm.names import is_valid_handle
 from sot_tui.fleet.checks.current import get_current_check
@@ -13,7 +11,7 @@ from sot_tui.fleet.status.attention import AttentionReason, get_attention_item_i
 from sot_tui.fleet.status.stopped_agents import list_local_interrupted_agents, list_local_usage_limited_agents
 from sot_tui.fleet.values.states import State
 from sot_tui.keys.everyday import EVERYDAY_ACTIONS
-from sot_tui.screens.actions import key_label_for
+from sot_tui.screens.actions import UserAction, key_label_for
 from sot_tui.screens.conversation.values import transcript_for_agent
 from sot_tui.screens.list import accepted, pane_actions, replying, wording
 from sot_tui.screens.machines.outage import format_no_waiting_agents_text
@@ -21,17 +19,12 @@ from sot_tui.screens.merges import obstacle_text
 from sot_tui.screens.planned import wording as planned
 from sot_tui.screens.prompts.recipients import can_write_to, explain_why_cannot_write_to
 from sot_tui.screens.reviews import status_text
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.fleet.evidence import DerivedAgentState
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.actions import UserAction
-    from sot_tui.screens.list.answering import QuestionAnswerer
-    from sot_tui.screens.list.seen import SeenWorkTracker
-    from sot_tui.screens.list.selection import AgentSelection
-    from sot_tui.screens.terminals.pane import AgentPane
+lazy from sot_tui.fleet.evidence import DerivedAgentState
+lazy from sot_tui.fleet.overview import AgentListEntry
+lazy from sot_tui.screens.list.answering import QuestionAnswerer
+lazy from sot_tui.screens.list.seen import SeenWorkTracker
+lazy from sot_tui.screens.list.selection import AgentSelection
+lazy from sot_tui.screens.terminals.pane import AgentPane
 
 ON_SELECTED_MACHINE = frozenset(
     {

@@ -1,10 +1,7 @@
 """What the main screen says while it has no agents: how to begin, and what will appear."""
 
-from __future__ import annotations
-
 import os
 import re
-from typing import TYPE_CHECKING
 
 from textual.content import Content
 
@@ -12,9 +9,7 @@ from sot_tui.fleet.values.registry import RegistryReadStatus
 from sot_tui.screens import show
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.machines.outage import describe_machines_with_stale_data
-
-if TYPE_CHECKING:
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.screens.window_state import MachineState
 
 _TASK_FILE = re.compile(r"TODO|(?i:(todo|tasks|plan|backlog)\.(md|txt))")
 _HOW_TO_BEGIN = """\

@@ -3,14 +3,12 @@
 The same dialog offers to discard one agent's worktree, if the engine finds nothing that would keep it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Sequence
+from typing import NamedTuple
 
 from sot_tui.base import paths
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.base.plurals import pluralize
 from sot_tui.engine.client import (
     CommandOutcome,
@@ -21,21 +19,16 @@ from sot_tui.engine.client import (
     StopAgentTerminal,
 )
 from sot_tui.fleet.labels import spell_agent_kind
-from sot_tui.fleet.overview import quote_title
+from sot_tui.fleet.overview import AgentListEntry, quote_title
 from sot_tui.fleet.terminals import describe_how_program_ended, get_terminal_program_name
 from sot_tui.git.status import GitStatus
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.dialogs.confirm import DISCARD, ConfirmDialog, Dangerous
 from sot_tui.screens.list import wording
 from sot_tui.screens.reviews import status_text
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.fleet.values.terminals import RowSnapshot
-    from sot_tui.screens.base_screen import BaseScreen
-    from sot_tui.screens.window_state import DashboardState, MachineState
+lazy from sot_tui.fleet.values.terminals import RowSnapshot
+lazy from sot_tui.screens.base_screen import BaseScreen
+lazy from sot_tui.screens.window_state import DashboardState, MachineState
 
 
 class _AgentToEnd(NamedTuple):

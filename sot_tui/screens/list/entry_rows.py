@@ -1,18 +1,12 @@
 """Fits an agent's list entry into screen rows: those of a table if the list is wide enough, or else narrow ones."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Collection
 
 from sot_tui.screens.list.rows import narrow, table
-
-if TYPE_CHECKING:
-    from collections.abc import Collection
-
-    from sot_tui.screens.list.arranging import AgentListRow
-    from sot_tui.screens.list.rows.parts import Columns, EntryAppearance
-    from sot_tui.screens.list.titles import LineTitle
-    from sot_tui.screens.widgets.lines import StyledTextSpan
+lazy from sot_tui.screens.list.arranging import AgentListRow
+lazy from sot_tui.screens.list.rows.parts import Columns, EntryAppearance
+lazy from sot_tui.screens.list.titles import LineTitle
+lazy from sot_tui.screens.widgets.lines import StyledTextSpan
 
 _MIN_TABLE_WIDTH = 54
 _MIN_TABLE_TITLE_CELLS = 30

@@ -1,10 +1,8 @@
 """Collects the changing text of an agent's list entry: its word, summary, notes, size and age."""
 
-from __future__ import annotations
+from collections.abc import Sequence
+from typing import NamedTuple
 
-from typing import TYPE_CHECKING
-
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.fleet import usage
 from sot_tui.fleet.lifecycle.phases import Cause
 from sot_tui.fleet.status import signs
@@ -19,14 +17,10 @@ from sot_tui.screens.merges import obstacle_text, progress_text
 from sot_tui.screens.prompts.bar import format_queued_prompt_count
 from sot_tui.screens.reviews import status_text
 from sot_tui.screens.widgets.lines import StyledTextSpan
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.fleet.values.fleet import Fleet
-    from sot_tui.git.status import GitStatus
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.fleet.overview import AgentListEntry
+lazy from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.git.status import GitStatus
+lazy from sot_tui.screens.window_state import MachineState
 
 _WORD_STYLES = {State.BLOCKED: "blocked", State.ERROR: "warn", State.INTERRUPTED: "warn"}
 _WARNING_STYLES = frozenset({"warn", "removed", "strong"})

@@ -1,8 +1,7 @@
 """Divides the window between the agent list and the terminal. No I/O."""
 
-from __future__ import annotations
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.screens.list.arranging import SCROLLED_ROWS
 from sot_tui.screens.terminals.sizing import MIN_COLUMNS, MIN_ROWS
 

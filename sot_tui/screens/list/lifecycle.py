@@ -1,31 +1,24 @@
 """Starts an agent or a shell in the selected agent's project, or runs an ended agent again."""
 
-from __future__ import annotations
-
 import os
+from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from sot_tui.base.paths import home_folder, split_worktree_path
-from sot_tui.engine.client import GetResumeCommand, OpenShell, ResumeRow
+from sot_tui.engine.client import GetResumeCommand, OpenShell, ResumeCommandLine, ResumeRow
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.values.states import State
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.list import wording
 from sot_tui.screens.list.focus.terminal_focus import TerminalFocusController, TerminalLeaveDestination
 from sot_tui.screens.start_form.dialog import StartAgentDialog
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.engine.client import ResumeCommandLine
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.fleet.values.terminals import RowSnapshot
-    from sot_tui.git.status import GitStatus
-    from sot_tui.screens.base_screen import BaseScreen
-    from sot_tui.screens.list.selection import AgentSelection
-    from sot_tui.screens.window_state import DashboardState, MachineState
+lazy from sot_tui.fleet.overview import AgentListEntry
+lazy from sot_tui.fleet.values.terminals import RowSnapshot
+lazy from sot_tui.git.status import GitStatus
+lazy from sot_tui.screens.base_screen import BaseScreen
+lazy from sot_tui.screens.list.selection import AgentSelection
+lazy from sot_tui.screens.window_state import DashboardState, MachineState
 
 
 async def start_agent(

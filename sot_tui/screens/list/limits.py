@@ -1,9 +1,5 @@
 """Stops a turn, continues agents that were stopped, or moves them to another account."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from sot_tui.agents import catalog
 from sot_tui.base.plurals import pluralize
 from sot_tui.engine.client import ChangeAccount, ContinueStoppedAgents, InterruptTurn, ListFolders, PlanHandOver
@@ -19,12 +15,10 @@ from sot_tui.fleet.values.states import State
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.dialogs.hand_over import HandOverDialog, Target
 from sot_tui.screens.list import wording
-
-if TYPE_CHECKING:
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.base_screen import BaseScreen
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.overview import AgentListEntry
+lazy from sot_tui.screens.base_screen import BaseScreen
+lazy from sot_tui.screens.window_state import MachineState
 
 
 async def interrupt_agent(screen: BaseScreen[None], line: AgentListEntry) -> None:

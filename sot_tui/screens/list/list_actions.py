@@ -1,19 +1,14 @@
 """The actions on the list itself: filtering it, going through it, marking its entries and ordering planned tasks."""
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from functools import partialmethod
-from typing import TYPE_CHECKING
 
 from sot_tui.screens.base_screen import OPENING, ActionGroup, BaseScreen
 from sot_tui.screens.list import accepted
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.screens.list.availability import ActionAvailability
-    from sot_tui.screens.list.seen import SeenWorkTracker
-    from sot_tui.screens.list.selection import AgentSelection
+lazy from sot_tui.screens.list.availability import ActionAvailability
+lazy from sot_tui.screens.list.seen import SeenWorkTracker
+lazy from sot_tui.screens.list.selection import AgentSelection
+lazy from sot_tui.screens.planned import task_actions
 
 
 class ListActions(ActionGroup):
@@ -58,8 +53,6 @@ class ListActions(ActionGroup):
         self.machine_state.show_success(f"Marked {self._selection.get_selected_entry_or_raise().caption} as not seen")
 
     def act_on_planned_tasks(self, name: str) -> None:
-        from sot_tui.screens.planned import task_actions  # noqa: PLC0415  (not in the first frame)
-
         lines = self._availability.list_planned_targets(name)
         self._selection.lines.allow_immediate_reordering()
         self._screen.run_worker(task_actions.run_action(self._screen, name, lines), group=OPENING, exit_on_error=False)

@@ -1,9 +1,6 @@
 """The main screen's body: divides the window between the list and the pane that shows the selected agent."""
 
-from __future__ import annotations
-
 import re
-from typing import TYPE_CHECKING
 
 from textual.content import Content
 
@@ -18,12 +15,10 @@ from sot_tui.screens.answers.questions import find_reported_question
 from sot_tui.screens.list import layout, wording
 from sot_tui.screens.list.empty_list import format_empty_list_text
 from sot_tui.screens.reviews import status_text
-
-if TYPE_CHECKING:
-    from sot_tui.screens.base_screen import BaseScreen
-    from sot_tui.screens.list.selection import AgentSelection
-    from sot_tui.screens.prompts.bar import PromptBoxWithQueueSummary
-    from sot_tui.screens.terminals.pane import AgentPane
+lazy from sot_tui.screens.base_screen import BaseScreen
+lazy from sot_tui.screens.list.selection import AgentSelection
+lazy from sot_tui.screens.prompts.bar import PromptBoxWithQueueSummary
+lazy from sot_tui.screens.terminals.pane import AgentPane
 
 _KINDS = ("beside", "below", "alone", "whole")
 _DIVIDER_STEP = 4

@@ -4,18 +4,18 @@ It delegates Textual's events and key actions to the other classes in this packa
 banner above the last good list, never as an empty list. Other screens are imported late, to keep the first frame fast.
 """
 
-from __future__ import annotations
-
 from functools import cached_property
-from typing import TYPE_CHECKING
 
 from textual import on
 from textual.containers import Vertical
 from textual.events import DescendantFocus, Key, TextSelected
+lazy from textual.app import ComposeResult
+lazy from textual.content import Content
+lazy from textual.widget import AwaitMount
 
 from sot_tui.engine.client import CommandOutcome
 from sot_tui.screens import show
-from sot_tui.screens.actions import KeyContext, find_action
+from sot_tui.screens.actions import KeyContext, UserAction, find_action
 from sot_tui.screens.answers.questions import SUBMIT_KEY
 from sot_tui.screens.base_screen import BaseScreen
 from sot_tui.screens.list import wording
@@ -38,17 +38,10 @@ from sot_tui.screens.terminals.view import TerminalView
 from sot_tui.screens.widgets.filter import FilterLine
 from sot_tui.screens.widgets.lines import LineList
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine, StuckLockBanner
-
-if TYPE_CHECKING:
-    from textual.app import ComposeResult
-    from textual.content import Content
-    from textual.widget import AwaitMount
-
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.actions import UserAction
-    from sot_tui.screens.list.opening import OpeningActions
-    from sot_tui.screens.machines.connections import MachineConnections
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.fleet.overview import AgentListEntry
+lazy from sot_tui.screens.list.opening import OpeningActions
+lazy from sot_tui.screens.machines.connections import MachineConnections
+lazy from sot_tui.screens.window_state import MachineState
 
 
 class AgentListScreen(BaseScreen[None]):
@@ -410,8 +403,6 @@ class AgentListScreen(BaseScreen[None]):
 
     @cached_property
     def opening(self) -> OpeningActions:
-        from sot_tui.screens.list.opening import OpeningActions
-
         return OpeningActions(self, self.selection, self._seen, self.terminal_size, self.terminal)
 
     def get_action_owner(self, name: str) -> object:

@@ -4,11 +4,8 @@ The result always equals `overview.build_agent_list_snapshot`. An entry depends 
 agents share (`_get_data_shared_by_all_entries`), on its own marks and git status (`_get_own_inputs`), and on the time.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
 
 from sot_tui.fleet import labels, overview
 from sot_tui.fleet.lifecycle.phases import Cause
@@ -19,9 +16,7 @@ from sot_tui.fleet.status.unmerged import find_unmerged_work, get_git_facts_of_t
 from sot_tui.fleet.user_marks import UserMarks
 from sot_tui.fleet.values.fleet import Fleet
 from sot_tui.fleet.values.states import State
-
-if TYPE_CHECKING:
-    from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.agent_view import AgentView
 
 AHEAD_SECS = 20
 """How far ahead an entry is computed. Time alone must not change an entry and change it back within this period."""

@@ -1,13 +1,12 @@
 """The list's actions that go to an agent: into its terminal or tmux pane, or to another view of it."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shlex
 from functools import partial
 from time import monotonic
-from typing import TYPE_CHECKING
+
+lazy from textual.app import App
 
 from sot_tui.agents.sessions import tmux_jump
 from sot_tui.engine.client import CommandOutcome, EnterTask
@@ -16,17 +15,17 @@ from sot_tui.fleet.values.states import State
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.base_screen import OPENING, ActionGroup, BaseScreen, in_worker
 from sot_tui.screens.conversation.values import transcript_for_agent
-
-if TYPE_CHECKING:
-    from textual.app import App
-
-    from sot_tui.agents.sessions.session import Session
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.fleet.planned.proposals import Proposal
-    from sot_tui.screens.list.focus.terminal_focus import TerminalFocusController
-    from sot_tui.screens.list.seen import SeenWorkTracker
-    from sot_tui.screens.list.selection import AgentSelection
-    from sot_tui.screens.terminals.pane import AgentPane
+lazy from sot_tui.agents.sessions.session import Session
+lazy from sot_tui.fleet.overview import AgentListEntry
+lazy from sot_tui.fleet.planned.proposals import Proposal
+lazy from sot_tui.screens.list.focus.terminal_focus import TerminalFocusController
+lazy from sot_tui.screens.list.opening import open_inbox_of_line
+lazy from sot_tui.screens.list.seen import SeenWorkTracker
+lazy from sot_tui.screens.list.selection import AgentSelection
+lazy from sot_tui.screens.mail import editor
+lazy from sot_tui.screens.planned.proposal_dialog import open_proposal
+lazy from sot_tui.screens.terminals.pane import AgentPane
+lazy from sot_tui.screens.terminals.remote_row import RemoteTerminalScreen
 
 _LIST_UPDATE_SECS = 5.0
 """How long the list may take to show that a resumed agent runs."""
@@ -65,8 +64,6 @@ class PaneActions(ActionGroup):
 
     @in_worker(OPENING)
     async def _open_proposal(self, line: AgentListEntry, proposal: Proposal) -> None:
-        from sot_tui.screens.planned.proposal_dialog import open_proposal  # noqa: PLC0415  (not in the first frame)
-
         await open_proposal(self._screen, line, proposal)
 
     def action_type(self, *, types: bool = True) -> None:
@@ -74,9 +71,6 @@ class PaneActions(ActionGroup):
 
         An agent that has neither a terminal nor a session to go to opens its messages instead.
         """
-        from sot_tui.screens.list.opening import open_inbox_of_line  # noqa: PLC0415  (not in the first frame)
-        from sot_tui.screens.terminals.remote_row import RemoteTerminalScreen  # noqa: PLC0415  (not in the first frame)
-
         line = self.selection.get_selected_entry_or_raise()
         if line.agent.has_remote_terminal:
             self._screen.app.push_screen(RemoteTerminalScreen(self.machine_state, line.agent.address))
@@ -212,8 +206,6 @@ async def jump_to_tmux_pane(app: App[None], name: str, session: Session, *, show
 
     With `show_way_back`, tmux displays the keys that return. It freezes the pane meanwhile, so ask for that only once.
     """
-    from sot_tui.screens.mail import editor  # noqa: PLC0415  (too slow for the first frame)
-
     is_same_server = tmux_jump.is_in_same_tmux_server(session, os.environ)
     if os.environ.get("TMUX") and not is_same_server:  # tmux does not nest clients unless it is forced to
         return CommandOutcome(succeeded=False, message=explain_how_to_attach_to_session(name, session))

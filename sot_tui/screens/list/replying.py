@@ -1,23 +1,18 @@
 """The list's actions that reply to agents. The reply key (`r`) opens a prompt, an answer or a message."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from sot_tui.fleet.machine_keys import prefix_key_with_machine
 from sot_tui.fleet.status.attention import AttentionReason
 from sot_tui.screens.base_screen import OPENING, ActionGroup, BaseScreen, in_worker
 from sot_tui.screens.prompts.recipients import find_recipient_entry, get_prompt_draft
-
-if TYPE_CHECKING:
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.list.answering import QuestionAnswerer
-    from sot_tui.screens.list.focus.terminal_focus import TerminalFocusController
-    from sot_tui.screens.list.selection import AgentSelection
-    from sot_tui.screens.mail.compose import ComposeScreen
-    from sot_tui.screens.mail.drafts import Draft
-    from sot_tui.screens.prompts.bar import PromptBoxWithQueueSummary
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.fleet.overview import AgentListEntry
+lazy from sot_tui.screens.list.answering import QuestionAnswerer
+lazy from sot_tui.screens.list.focus.terminal_focus import TerminalFocusController
+lazy from sot_tui.screens.list.selection import AgentSelection
+lazy from sot_tui.screens.mail import compose
+lazy from sot_tui.screens.mail.compose import ComposeScreen
+lazy from sot_tui.screens.mail.drafts import Draft
+lazy from sot_tui.screens.prompts.bar import PromptBoxWithQueueSummary
+lazy from sot_tui.screens.window_state import MachineState
 
 
 class ReplyActions(ActionGroup):
@@ -84,8 +79,6 @@ def _make_message_dialog(machine_state: MachineState, selection: AgentSelection)
 
     Used for agents that cannot be sent a prompt, and for a question that a message can answer.
     """
-    from sot_tui.screens.mail import compose  # noqa: PLC0415  (not in the first frame)
-
     marked = selection.marked_entries
     if marked:
         handles = tuple(sorted(prefix_key_with_machine(line.machine, line.agent.address) for line in marked))

@@ -1,14 +1,8 @@
 """Marks an agent's finished work as seen, and undoes that."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from sot_tui.git.checks.check import CheckState
-
-if TYPE_CHECKING:
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.base_screen import BaseScreen
+lazy from sot_tui.fleet.overview import AgentListEntry
+lazy from sot_tui.screens.base_screen import BaseScreen
 
 
 class SeenWorkTracker:

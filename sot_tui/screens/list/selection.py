@@ -1,12 +1,11 @@
 """Tracks the selection in the agent list, applies the filter, and chooses the next agent that needs the user."""
 
-from __future__ import annotations
-
+from collections.abc import Callable, Collection, Mapping, Sequence
 from time import monotonic
-from typing import TYPE_CHECKING
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.fleet import overview
+from sot_tui.fleet.overview import AgentListEntry
 from sot_tui.fleet.queries import filters
 from sot_tui.fleet.status.attention import AttentionReason
 from sot_tui.fleet.values.mail import MailCountStatus
@@ -16,13 +15,8 @@ from sot_tui.screens.list import accepted, layout
 from sot_tui.screens.list.agent_list import AgentList
 from sot_tui.screens.terminals.typing_session import can_type_to
 from sot_tui.screens.widgets.filter import FilterLine
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Collection, Mapping, Sequence
-
-    from sot_tui.agents.sessions.session import Session
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.agents.sessions.session import Session
+lazy from sot_tui.screens.window_state import MachineState
 
 _FOLLOW_TOP_SECS = 3.0
 """How long the selection follows the top entry at startup, while terminals, sessions and mail are still being read."""

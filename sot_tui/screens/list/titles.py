@@ -3,25 +3,17 @@
 With several projects, every line names its own. A task that builds on another is listed below it.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections import Counter, defaultdict
+from collections.abc import Iterable, Mapping, Sequence
 from functools import lru_cache
 from itertools import accumulate, groupby, pairwise
-from typing import TYPE_CHECKING
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import NamedTuple
-from sot_tui.fleet.labels import shorten_kind
+from sot_tui.fleet.labels import Project, shorten_kind
 from sot_tui.fleet.overview import AgentListEntry, AgentListSection, SortKey
 from sot_tui.screens import show
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping, Sequence
-
-    from sot_tui.fleet.labels import Project
-
 
 _MAX_DEPTH = 3
 _MAX_VENDOR_CELLS = 10

@@ -4,10 +4,7 @@ The wording is for the dashboard only: CLI commands and `--json` keep the protoc
 unchanged.
 """
 
-from __future__ import annotations
-
 import re
-from typing import TYPE_CHECKING
 
 from textual.content import Content
 
@@ -33,11 +30,9 @@ from sot_tui.screens import show
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.answers.edits import shorten_summary
 from sot_tui.screens.planned.wording import format_planned_task
-
-if TYPE_CHECKING:
-    from sot_tui.fleet.planned.values import PlannedTask
-    from sot_tui.fleet.values.fleet import Fleet
-    from sot_tui.fleet.values.terminals import RowSnapshot
+lazy from sot_tui.fleet.planned.values import PlannedTask
+lazy from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.fleet.values.terminals import RowSnapshot
 
 _LINES = Content("\n")
 _DASHBOARD_SUMMARY_STATES = frozenset({State.SILENT, State.YOU, State.ELSEWHERE, State.LIMITED})

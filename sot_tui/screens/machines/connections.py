@@ -1,22 +1,18 @@
 """Keeps one connection open to each of the user's machines, and tells the window when one is lost or restored."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable, Mapping
 from importlib import import_module
-from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import SotError
 from sot_tui.engine.client import CommandOutcome
 from sot_tui.screens.prompts.sending import update_drafts_after_late_success
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-
-    from sot_tui.client.machines.stored import RemoteMachine
-    from sot_tui.comm.home import CommHome
-    from sot_tui.engine.machines.client import LateCommandResultNotice, RemoteEngineClient
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.client.machines import stored
+lazy from sot_tui.client.machines.stored import RemoteMachine
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.engine.machines.client import LateCommandResultNotice, RemoteEngineClient
+lazy from sot_tui.screens.machines.status import OUTAGE_WORDS, MachineOutage
+lazy from sot_tui.screens.window_state import MachineState
 
 POLL_SECS = 5.0
 """How often the list is read again, to pick up `sot-tui machine add` and `remove`."""
@@ -52,8 +48,6 @@ class MachineConnections:
 
     def show_only_one_machine(self, host: str) -> None:
         """Show one machine's agents and no others, even if it is not in the user's machine list. Raises SotError."""
-        from sot_tui.client.machines import stored  # noqa: PLC0415  (not in the first frame)
-
         machine = stored.find_machine(stored.list_machines(self.home, self.environ), host) or stored.parse_machine(host)
         self._add_client_for_remote_machine(machine)
         self._machine_state.dashboard.only_machine = machine.name
@@ -104,17 +98,12 @@ class MachineConnections:
         )
 
     def _read_machine_list(self) -> tuple[tuple[RemoteMachine, ...], tuple[str, ...]]:
-        from sot_tui.client.machines import stored  # noqa: PLC0415  (not in the first frame)
-
         machines = stored.list_machines(self.home, self.environ)
         if machines:
             import_module("sot_tui.engine.machines.client")  # slow, so not on the thread that handles keys
         return machines, stored.list_hosts_toml_machines_not_added(self.home, self.environ)
 
     def _add_client_for_remote_machine(self, machine: RemoteMachine) -> None:
-        from sot_tui.engine.machines.client import RemoteEngineClient  # noqa: PLC0415  (slow, and seldom needed)
-        from sot_tui.screens.machines.status import OUTAGE_WORDS, MachineOutage  # noqa: PLC0415  (as above)
-
         client = RemoteEngineClient(
             self.home, self.environ, machine, readonly=self._readonly, why_not_user=self._why_not_user
         )

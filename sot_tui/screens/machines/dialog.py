@@ -1,20 +1,19 @@
 """The dialog that lists the user's other machines, and adds, removes and reconnects them."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
-from typing import TYPE_CHECKING
 
 from textual import on, work
 from textual.containers import Vertical
 from textual.widgets import Input
+lazy from textual.app import ComposeResult
 
 from sot_tui.base.errors import SotError, describe_error
 from sot_tui.base.plurals import pluralize
 from sot_tui.client.machines import adding, stored
 from sot_tui.client.machines.removal import REMOVAL_FACTS, SECRETS_FACT
 from sot_tui.client.machines.status import LoginFailed, NotInstalledOnMachine
+from sot_tui.client.machines.stored import RemoteMachine
 from sot_tui.engine.client import TakeBackSecrets
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
@@ -25,13 +24,8 @@ from sot_tui.screens.text_box.field_draft import FieldDraft
 from sot_tui.screens.widgets.field import TextField
 from sot_tui.screens.widgets.lines import LineList, StyledTextSpan, fit_span
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine
-
-if TYPE_CHECKING:
-    from textual.app import ComposeResult
-
-    from sot_tui.client.machines.stored import RemoteMachine
-    from sot_tui.screens.machines.connections import MachineConnections
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.screens.machines.connections import MachineConnections
+lazy from sot_tui.screens.window_state import MachineState
 
 _NAME_CELLS = 16
 

@@ -5,27 +5,21 @@ the path of its copy is pasted. A program on that machine can set the user's cli
 sent, and the user is told its name.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shlex
 from time import monotonic
-from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog, input_boxes
 from sot_tui.base.errors import RefusedError, SotError
-from sot_tui.engine.client import KeyPress, PromptTarget
+from sot_tui.engine.client import KeyPress, PromptTarget, TerminalViewer
 from sot_tui.fleet.terminals import agent_kind_in_terminal
 from sot_tui.screens.text_box import attaching
 from sot_tui.wake.dialog import detect_dialog
 from sot_tui.wake.input_box import read_image_before_cursor
-
-if TYPE_CHECKING:
-    from sot_tui.agents.prompts.syntax import Attachment
-    from sot_tui.engine.client import TerminalViewer
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.agents.prompts.syntax import Attachment
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.screens.window_state import MachineState
 
 ATTACH_SECS = 3.0
 """How long later input waits for the agent to show a pasted image."""

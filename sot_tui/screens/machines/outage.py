@@ -1,14 +1,8 @@
 """What the dashboard says about a machine whose agents it cannot see or reach at the moment."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from sot_tui.fleet import overview
 from sot_tui.fleet.values.registry import RegistryReadStatus
-
-if TYPE_CHECKING:
-    from sot_tui.screens.window_state import DashboardState, MachineState
+lazy from sot_tui.screens.window_state import DashboardState, MachineState
 
 
 def describe_machines_with_stale_data(dashboard: DashboardState) -> list[str]:

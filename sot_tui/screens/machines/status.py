@@ -1,9 +1,8 @@
 """The status of a machine that is not connected."""
 
-from __future__ import annotations
+from typing import NamedTuple
 
 from sot_tui.base.clock import format_age
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.client.machines.status import ConnectionState
 
 

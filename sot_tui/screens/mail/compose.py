@@ -4,15 +4,13 @@ The result is the protocol's literal line, `filed -> @h` or `FAILED -> @h: <reas
 the recipient is offline or unknown. The draft is stored until the message is in the recipient's inbox (see `drafts`).
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from textual import on, work
 from textual.containers import Horizontal, Vertical
 from textual.content import Content
 from textual.events import ScreenResume
 from textual.widgets import Button, Input, TextArea
+lazy from textual.app import ComposeResult
+lazy from textual.timer import Timer
 
 from sot_tui.base.plurals import pluralize
 from sot_tui.comm.names import is_valid_handle
@@ -45,12 +43,7 @@ from sot_tui.screens.widgets.field import TextField
 from sot_tui.screens.widgets.lines import LineList, StyledTextSpan, fit_span
 from sot_tui.screens.widgets.status_lines import KeyHintLine
 from sot_tui.screens.widgets.suggestions import Autocomplete
-
-if TYPE_CHECKING:
-    from textual.app import ComposeResult
-    from textual.timer import Timer
-
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.screens.window_state import MachineState
 
 PASTE_TRUNCATED_MESSAGE = (
     f"Only the first {PASTE_LIMIT:,} characters were pasted. To send a whole file, use sot-tui send --file"

@@ -9,15 +9,13 @@ sent from one disappears from the others. Drafts for agents on other machines ar
 connection loses no text.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import zlib
 from collections import defaultdict
+from collections.abc import Callable, Collection, Mapping
 from contextlib import nullcontext
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.plurals import pluralize
@@ -26,8 +24,10 @@ from sot_tui.comm.names import is_valid_handle
 from sot_tui.engine.client import (
     UNSENT_PROMPT,
     BroadcastResult,
+    Command,
     CommandOutcome,
     DeleteDraft,
+    EngineClient,
     LoadDrafts,
     SavedDraft,
     SaveDraft,
@@ -39,13 +39,7 @@ from sot_tui.fleet.merges import MergeQueueEntry, MergeState
 from sot_tui.fleet.planned.conditions import NOW, StartCondition
 from sot_tui.screens import show
 from sot_tui.screens.actions import key_label_for
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Collection, Mapping
-
-    from sot_tui.comm.threads import ThreadId
-    from sot_tui.engine.client import Command, EngineClient
-
+lazy from sot_tui.comm.threads import ThreadId
 
 BROADCAST_SLOT = "all"
 """The draft slot for a broadcast."""

@@ -5,27 +5,21 @@ process group. Nothing is painted until it ends. Ctrl+Z stops only the editor, w
 is no shell to type `fg` in.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal
 import subprocess
 import threading
+from collections.abc import Iterator
 from concurrent.futures import Future
 from contextlib import contextmanager, suppress
-from typing import TYPE_CHECKING
 
 from textual.app import App, SuspendNotSupported
 
 from sot_tui.base import user_input
 from sot_tui.engine.client import CreateTempFileForEditor, ReadAndDeleteEditorFile
 from sot_tui.screens import show
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.screens.window_state import MachineState
 
 
 def split_editor_command(command: str) -> list[str] | str:

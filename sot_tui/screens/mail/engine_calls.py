@@ -1,14 +1,8 @@
 """Asks one machine's engine for its threads, and rejects a reply that the screens could not draw."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from sot_tui.comm.threads import ThreadKind
-
-if TYPE_CHECKING:
-    from sot_tui.engine.client import ListThreads, ReadThread, ThreadList, ThreadPage, ThreadSummary
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.engine.client import ListThreads, ReadThread, ThreadList, ThreadPage, ThreadSummary
+lazy from sot_tui.screens.window_state import MachineState
 
 _MALFORMED = "the messages could not be read: the reply is not understood"
 

@@ -1,18 +1,12 @@
 """Says what has become of a message, where that matters: it is unread, unanswered or undelivered. No I/O."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from sot_tui.comm import questions
 from sot_tui.comm.threads import ThreadId, ThreadKind
 from sot_tui.engine.client import InboxMessage, MessageKind, YesNoUnknown
 from sot_tui.fleet import explanation, notice_policy
 from sot_tui.fleet.lifecycle.status import can_mail_resume
 from sot_tui.fleet.values.states import State
-
-if TYPE_CHECKING:
-    from sot_tui.screens.mail.names import AddressBook
+lazy from sot_tui.screens.mail.names import AddressBook
 
 _BUSY_REASONS = {
     State.WORKING: "it is in the middle of a turn",

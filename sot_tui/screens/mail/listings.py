@@ -1,11 +1,9 @@
 """What the list of the messages screen can hold: conversations, or the single messages that a search finds."""
 
-from __future__ import annotations
-
 import asyncio
 from abc import ABC, abstractmethod
+from collections.abc import Callable, Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from sot_tui.base.plurals import pluralize
 from sot_tui.comm.threads import group_broadcast_copies
@@ -14,11 +12,7 @@ from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.mail import engine_calls, fate
 from sot_tui.screens.mail.names import AddressBook
 from sot_tui.screens.mail.threads import ListedThread, combine_hits, combine_threads
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.screens.window_state import MachineState
 
 MAX_RESULTS = 2000
 """Maximum number of search results on one machine."""

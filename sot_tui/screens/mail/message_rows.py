@@ -3,11 +3,10 @@
 Whatever the sender wrote is indented. Only our own headings and notes begin further left, so no text can imitate them.
 """
 
-from __future__ import annotations
-
 import re
+from collections.abc import Sequence
 from functools import lru_cache
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from sot_tui.base.text import make_search_pattern
 from sot_tui.comm import questions
@@ -20,9 +19,6 @@ from sot_tui.screens.mail import fate, quoting
 from sot_tui.screens.mail.names import AddressBook, Party
 from sot_tui.screens.results.markdown import render_markdown
 from sot_tui.screens.widgets.lines import StyledTextSpan, fit_span
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
 
 Row = tuple[StyledTextSpan, ...]
 

@@ -1,22 +1,18 @@
 """Names the senders and recipients of messages as the agent list does. No I/O."""
 
-from __future__ import annotations
-
 import re
 import unicodedata
 from collections import Counter
 from functools import cached_property
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from sot_tui.base.program import NAME
 from sot_tui.comm.names import NOTICE_SENDER
 from sot_tui.comm.threads import ThreadId, ThreadKind
 from sot_tui.fleet.labels import SEPARATOR, is_before_agent, shorten_kind
 from sot_tui.screens import show
-
-if TYPE_CHECKING:
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.fleet.overview import AgentListEntry
+lazy from sot_tui.screens.window_state import MachineState
 
 YOU = "You"
 _PASSES_FOR_OTHERS = re.compile(r"\s*@|[\W_]*[y\x80-\U0010ffff][o0\x80-\U0010ffff][u\x80-\U0010ffff](?![^\W_])")

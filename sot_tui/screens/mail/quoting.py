@@ -1,16 +1,12 @@
 """Quotes a message at the start of a reply. A reply that quotes an open question to the user answers it."""
 
-from __future__ import annotations
-
 import re
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from sot_tui.comm import questions
 from sot_tui.screens import show
-
-if TYPE_CHECKING:
-    from sot_tui.engine.client import InboxMessage
-    from sot_tui.screens.mail.drafts import Draft
+lazy from sot_tui.engine.client import InboxMessage
+lazy from sot_tui.screens.mail.drafts import Draft
 
 QUOTE_LINES = 30
 """Maximum number of lines quoted in a reply."""

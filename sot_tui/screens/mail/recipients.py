@@ -1,19 +1,13 @@
 """Says whom a message can be sent to, and whether it would reach them. No I/O."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+lazy from textual.content import Content
 
 from sot_tui.base.plurals import pluralize
 from sot_tui.fleet.lifecycle.status import can_mail_resume
 from sot_tui.fleet.roster import get_roster
 from sot_tui.screens import show
-
-if TYPE_CHECKING:
-    from textual.content import Content
-
-    from sot_tui.fleet.values.fleet import Fleet
-    from sot_tui.screens.mail.drafts import Draft
+lazy from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.screens.mail.drafts import Draft
 
 
 def list_broadcast_recipients(fleet: Fleet, draft: Draft) -> list[str]:

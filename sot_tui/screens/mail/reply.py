@@ -4,15 +4,16 @@ Each thread has one draft. It holds the message exactly as it will be sent, so t
 that begins with a quote, the box shows only the user's words, and names the quoted message above them.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, ClassVar, NamedTuple
+from typing import ClassVar, NamedTuple
 
 from textual import on
 from textual.containers import Vertical
 from textual.content import Content
 from textual.message import Message
 from textual.widgets import TextArea
+lazy from textual.app import ComposeResult
+lazy from textual.binding import BindingType
+lazy from textual.timer import Timer
 
 from sot_tui.comm.threads import ThreadId, identify_thread
 from sot_tui.screens import actions, show
@@ -23,16 +24,10 @@ from sot_tui.screens.mail.compose import PASTE_TRUNCATED_MESSAGE, explain_why_dr
 from sot_tui.screens.mail.drafts import AUTOSAVE_SECS, Draft, make_draft_key_for_thread
 from sot_tui.screens.mail.recipients import explain_why_not_online
 from sot_tui.screens.text_box.box import TextBox
-
-if TYPE_CHECKING:
-    from textual.app import ComposeResult
-    from textual.binding import BindingType
-    from textual.timer import Timer
-
-    from sot_tui.engine.client import InboxMessage
-    from sot_tui.screens.mail.names import AddressBook
-    from sot_tui.screens.text_box.attaching import Destination
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.engine.client import InboxMessage
+lazy from sot_tui.screens.mail.names import AddressBook
+lazy from sot_tui.screens.text_box.attaching import Destination
+lazy from sot_tui.screens.window_state import MachineState
 
 _BORDER_CELLS = 8
 _NOTE_PADDING_CELLS = 2

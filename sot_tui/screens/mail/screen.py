@@ -3,17 +3,18 @@
 Search, sent mail and one agent's mail are other listings in the same list (`listings.py`).
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING
 
 from textual import on, work
 from textual.containers import Container
 from textual.events import Click, Key
 from textual.widgets import Input
+lazy from textual.app import App, ComposeResult
+lazy from textual.content import Content
+lazy from textual.widget import AwaitMount
 
 from sot_tui.comm import questions
 from sot_tui.comm.threads import ThreadId, ThreadKind, identify_thread
@@ -33,15 +34,7 @@ from sot_tui.screens.mail.threads import ListedThread, find_last_exchange
 from sot_tui.screens.widgets.field import TextField
 from sot_tui.screens.widgets.lines import LineList
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine, StuckLockBanner
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
-    from textual.app import App, ComposeResult
-    from textual.content import Content
-    from textual.widget import AwaitMount
-
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.screens.window_state import MachineState
 
 _KEYS_WAIT_SECS = 2.0
 """The longest that keys wait for a page, on which they are meant to act."""

@@ -1,8 +1,6 @@
 """Takes a message out of the dashboard: to the clipboard, or to the user's editor."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+lazy from textual.app import App
 
 from sot_tui.base.text import sanitize_lines
 from sot_tui.engine.client import (
@@ -14,11 +12,7 @@ from sot_tui.engine.client import (
     ReadMessage,
 )
 from sot_tui.screens.mail import editor
-
-if TYPE_CHECKING:
-    from textual.app import App
-
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.screens.window_state import MachineState
 
 MAX_COPY_BYTES = 70_000
 """Maximum bytes to copy. In base64 this fits one OSC 52 clipboard sequence (xterm allows 100 kB)."""

@@ -1,17 +1,11 @@
 """Decides when the user has seen a message of theirs, and tells the engine."""
 
-from __future__ import annotations
-
 from time import monotonic
-from typing import TYPE_CHECKING
 
-from sot_tui.engine.client import MarkMessagesShown
-
-if TYPE_CHECKING:
-    from sot_tui.engine.client import InboxMessage
-    from sot_tui.screens.mail.thread_view import ThreadView
-    from sot_tui.screens.mail.threads import ListedThread
-    from sot_tui.screens.window_state import MachineState
+from sot_tui.engine.client import InboxMessage, MarkMessagesShown
+lazy from sot_tui.screens.mail.thread_view import ThreadView
+lazy from sot_tui.screens.mail.threads import ListedThread
+lazy from sot_tui.screens.window_state import MachineState
 
 DWELL_SECS = 1.0
 """How long a thread must stay open after a message has appeared. Moving past it in the list is not reading it."""

@@ -1,8 +1,6 @@
 """The list on the left of the messages screen. Each entry takes two rows: who is talking, and what was said."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Sequence
 
 from textual.geometry import Region, Size
 
@@ -10,17 +8,12 @@ from sot_tui.comm.threads import ThreadKind, extract_first_unquoted_line
 from sot_tui.screens import show
 from sot_tui.screens.mail import fate
 from sot_tui.screens.mail.message_rows import ASKS
-from sot_tui.screens.mail.names import join_names
+from sot_tui.screens.mail.names import AddressBook, join_names
 from sot_tui.screens.mail.reply import find_unsent_reply
 from sot_tui.screens.widgets.lines import LineList, StyledTextSpan, fit_span
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from sot_tui.screens.mail.names import AddressBook
-    from sot_tui.screens.mail.thread_view import ThreadView
-    from sot_tui.screens.mail.threads import ListedThread
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.screens.mail.thread_view import ThreadView
+lazy from sot_tui.screens.mail.threads import ListedThread
+lazy from sot_tui.screens.window_state import MachineState
 
 SYMBOL_LEGEND = (
     (show.NEW, "It has messages for you that you have not seen."),

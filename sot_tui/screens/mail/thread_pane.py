@@ -4,15 +4,14 @@ The pane holds only the messages near those in sight. It asks for them again whe
 so a thread of 100,000 messages costs no more than one of a hundred.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable
 from time import monotonic
-from typing import TYPE_CHECKING
 
 from textual import on, work
 from textual.containers import Vertical
 from textual.content import Content
+lazy from textual.app import ComposeResult
 
 from sot_tui.comm import questions
 from sot_tui.comm.names import is_valid_handle
@@ -34,15 +33,9 @@ from sot_tui.screens.mail import fate, message_rows, threads
 from sot_tui.screens.mail.reply import ReplyBox, ReplyTarget
 from sot_tui.screens.mail.shown import ShownMessages
 from sot_tui.screens.mail.thread_view import ThreadView
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from textual.app import ComposeResult
-
-    from sot_tui.screens.mail.names import AddressBook
-    from sot_tui.screens.mail.threads import ListedThread
-    from sot_tui.screens.window_state import MachineState
+from sot_tui.screens.mail.threads import ListedThread
+lazy from sot_tui.screens.mail.names import AddressBook
+lazy from sot_tui.screens.window_state import MachineState
 
 _MIN_REACH = 40
 _BODY_DELAY_SECS = 0.1

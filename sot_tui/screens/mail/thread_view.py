@@ -3,26 +3,20 @@
 Only the messages in sight are laid out. So the position is a message and a row in it, and there is no scrollbar.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, ClassVar, NamedTuple
+from collections.abc import Callable
+from typing import ClassVar, NamedTuple
 
 from rich.segment import Segment
 from textual.message import Message
 from textual.strip import Strip
 from textual.widget import Widget
+lazy from textual import events
+lazy from textual.binding import BindingType
+lazy from textual.selection import Selection
 
 from sot_tui.engine.client import InboxMessage, ThreadPage, ThreadStart
 from sot_tui.screens import actions, show
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from textual import events
-    from textual.binding import BindingType
-    from textual.selection import Selection
-
-    from sot_tui.screens.mail.message_rows import Row
+lazy from sot_tui.screens.mail.message_rows import Row
 
 _WHEEL_ROWS = 3
 _OVERLAP_ROWS = 2

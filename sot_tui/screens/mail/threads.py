@@ -5,30 +5,24 @@ machine has one half of their thread. Machines that share a message folder both 
 have the same addresses in two folders, and their threads stay apart.
 """
 
-from __future__ import annotations
-
 import asyncio
 import heapq
 from collections import defaultdict
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from operator import attrgetter
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.comm.threads import CLOCK_SKEW_SECS, ThreadId, ThreadKind
-from sot_tui.engine.client import ThreadPage, ThreadStart
+from sot_tui.engine.client import InboxMessage, ReadThread, ThreadList, ThreadPage, ThreadStart, ThreadSummary
 from sot_tui.screens.mail import engine_calls
+lazy from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.screens.window_state import MachineState
 
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Mapping, Sequence
-
-    from sot_tui.engine.client import InboxMessage, ReadThread, ThreadList, ThreadSummary
-    from sot_tui.fleet.values.fleet import Fleet
-    from sot_tui.screens.window_state import MachineState
-
-    type _Folder = tuple[MachineState, ...]
-    """The machines that use one message folder."""
+type _Folder = tuple[MachineState, ...]
+"""The machines that use one message folder."""
 
 
 class ListedThread(NamedTuple):

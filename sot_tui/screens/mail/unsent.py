@@ -3,13 +3,10 @@
 A draft disappears only when the user sends it or confirms deleting it.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from textual import on, work
 from textual.containers import Vertical
 from textual.content import Content
+lazy from textual.app import ComposeResult
 
 from sot_tui.base.clock import parse_timestamp
 from sot_tui.base.plurals import pluralize
@@ -28,11 +25,7 @@ from sot_tui.screens.widgets.lines import LineList, StyledTextSpan, fit_span
 from sot_tui.screens.widgets.reader import TextViewer
 from sot_tui.screens.widgets.split_view import SplitView
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine, StuckLockBanner
-
-if TYPE_CHECKING:
-    from textual.app import ComposeResult
-
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.screens.window_state import MachineState
 
 _NAME_CELLS = 20
 _AGE_CELLS = 5

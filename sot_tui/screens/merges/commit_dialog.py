@@ -3,13 +3,13 @@
 The commit goes through the merge queue, which runs the project's check and git's hooks on the ticked files alone.
 """
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Sequence
 
 from textual import on, work
 from textual.widgets import Button, TextArea
+lazy from textual.app import ComposeResult
+lazy from textual.events import Key
 
 from sot_tui.engine.client import ConfirmedMergeRequest, MergeOutputTail, PreviewMerges, UserMergeOptions
 from sot_tui.fleet.queries.checkout_agents import list_agents_in_checkout
@@ -23,18 +23,11 @@ from sot_tui.screens.merges.form import open_commit_draft
 from sot_tui.screens.merges.landing_dialog import UPDATING, LandingDialog
 from sot_tui.screens.reviews.status_text import find_git_status, would_merge_only_commit
 from sot_tui.screens.text_box.field_draft import note_restored
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from textual.app import ComposeResult
-    from textual.events import Key
-
-    from sot_tui.fleet.merges import MergeQueueEntry
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.fleet.values.states import State
-    from sot_tui.screens.merges.proposal import PlannedMerge
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.fleet.merges import MergeQueueEntry
+lazy from sot_tui.fleet.overview import AgentListEntry
+lazy from sot_tui.fleet.values.states import State
+lazy from sot_tui.screens.merges.proposal import PlannedMerge
+lazy from sot_tui.screens.window_state import MachineState
 
 _TICKING_SECS = 0.2
 """The pause in ticking after which the engine plans again. Each plan costs a process."""

@@ -1,25 +1,18 @@
 """Lays out the commit dialog. The files, the message and a command's output share the rows that the rest leaves."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Sequence
 
 from textual.containers import Horizontal, Vertical
 from textual.content import Content
+lazy from textual.app import ComposeResult
+lazy from textual.events import Key
 
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.dialogs.yes_no import ActionButton, ConfirmationButton
 from sot_tui.screens.pulls.paged_text import MustReadTextArea, MustReadTextView
 from sot_tui.screens.widgets.status_lines import KeyHintLine
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from textual.app import ComposeResult
-    from textual.events import Key
-
-    from sot_tui.screens.merges.file_choice import FileChoice
+lazy from sot_tui.screens.merges.file_choice import FileChoice
 
 _FRAME_ROWS = 8
 """The rows of the top bar, the border, the title, two headings, the buttons and the key hints."""

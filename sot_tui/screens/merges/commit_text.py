@@ -1,22 +1,16 @@
 """What the commit dialog says. No I/O."""
 
-from __future__ import annotations
+from collections.abc import Sequence
 
-from typing import TYPE_CHECKING
+lazy from textual.content import Content
 
 from sot_tui.agents import catalog
 from sot_tui.base.plurals import pluralize
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, UserAction, actions_for_context
 from sot_tui.screens.merges.plan_text import LABEL_CELLS
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from textual.content import Content
-
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.merges.proposal import PlannedMerge
+lazy from sot_tui.fleet.overview import AgentListEntry
+lazy from sot_tui.screens.merges.proposal import PlannedMerge
 
 _KEY_WORDS = {
     "confirm": ("commit", "Run the check, and commit the ticked files."),

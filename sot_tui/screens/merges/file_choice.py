@@ -1,24 +1,16 @@
 """The list in which the user chooses the main checkout's files to commit."""
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING
+from collections.abc import Callable
 
 from textual.widgets.option_list import Option
+lazy from textual.content import Content
+lazy from textual.widgets import OptionList
 
-from sot_tui.engine.client import RememberLeftOutFiles
+from sot_tui.engine.client import RememberLeftOutFiles, UncommittedFile
 from sot_tui.screens import show
 from sot_tui.screens.widgets.tick_list import TickList
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from textual.content import Content
-    from textual.widgets import OptionList
-
-    from sot_tui.engine.client import UncommittedFile
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.screens.window_state import MachineState
 
 MAX_ROWS = 5
 """Must match the style sheet."""

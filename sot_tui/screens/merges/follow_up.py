@@ -1,8 +1,7 @@
 """Actions after a merge, shared by the merge and queue dialogs: ask the agent to fix a failure, or undo a success."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable
+from typing import Any
 
 from sot_tui.engine.client import (
     CommandOutcome,
@@ -14,7 +13,7 @@ from sot_tui.engine.client import (
     UndoMerge,
     format_command_failure,
 )
-from sot_tui.fleet.merges import MergeState, find_unresolved_merge
+from sot_tui.fleet.merges import MergeQueueEntry, MergeState, find_unresolved_merge
 from sot_tui.fleet.queries.branch_titles import omit_own_title
 from sot_tui.git.merges.pending.offers import find_offer_of_project
 from sot_tui.screens.actions import key_label_for
@@ -22,13 +21,8 @@ from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.prompts.recipients import can_write_to
 from sot_tui.screens.prompts.sending import AGENT_REMOVED_MESSAGE, describe_successful_send, send_to_agent
 from sot_tui.screens.servers.sending import find_sent_project
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.fleet.merges import MergeQueueEntry
-    from sot_tui.screens.base_screen import BaseScreen
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.screens.base_screen import BaseScreen
+lazy from sot_tui.screens.window_state import MachineState
 
 NOTHING_TO_FIX = "There is no failed check, conflict or uncommitted work to ask the agent about"
 

@@ -1,35 +1,27 @@
 """The fields of the merge dialog: method, target, uncommitted work, messages and clean-up."""
 
-from __future__ import annotations
-
 import os
+from collections.abc import Callable
 from itertools import pairwise
-from typing import TYPE_CHECKING
 
 from textual import on
 from textual.containers import Horizontal, Vertical, VerticalScroll
 from textual.content import Content
 from textual.widgets import Input
+lazy from textual.app import ComposeResult
+lazy from textual.widget import Widget
 
 from sot_tui.git.merges.plan import MERGE, SQUASH
 from sot_tui.screens import show
 from sot_tui.screens.dialogs.yes_no import ActionButton
 from sot_tui.screens.merges import file_choice
 from sot_tui.screens.merges.plan_text import LABEL_CELLS, format_edit_hint
-from sot_tui.screens.merges.proposal import VERBS
+from sot_tui.screens.merges.proposal import VERBS, MergeProposal
 from sot_tui.screens.text_box.field_draft import FieldDraft
 from sot_tui.screens.widgets.field import TextField
 from sot_tui.screens.widgets.radio_choice import RadioGroup, RadioOption
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from textual.app import ComposeResult
-    from textual.widget import Widget
-
-    from sot_tui.engine.client import UserConfirmedMergePlan
-    from sot_tui.screens.merges.proposal import MergeProposal
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.engine.client import UserConfirmedMergePlan
+lazy from sot_tui.screens.window_state import MachineState
 
 _LEFTOVERS = (RadioOption("leave", "leave out"), RadioOption("commit", "commit first"))
 _CLEAN_UP = (RadioOption("clean", "clean up"), RadioOption("keep", "keep working"))

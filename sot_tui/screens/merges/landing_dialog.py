@@ -3,11 +3,10 @@
 `Esc` cancels what is running, and `z` leaves it running.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
-from typing import TYPE_CHECKING, ClassVar
+from collections.abc import Iterable
+from typing import ClassVar
 
 from textual import on, work
 from textual.widgets import Button
@@ -22,7 +21,7 @@ from sot_tui.engine.client import (
     ReadMergeOutput,
 )
 from sot_tui.fleet.lifecycle.status import find_weakened_tasks, list_passed_tasks
-from sot_tui.fleet.merges import MergeState, find_unresolved_merge
+from sot_tui.fleet.merges import MergeQueueEntry, MergeState, find_unresolved_merge
 from sot_tui.screens.actions import KeyContext, UserAction, key_label_for
 from sot_tui.screens.base_screen import OPENING
 from sot_tui.screens.dialogs import project
@@ -31,14 +30,9 @@ from sot_tui.screens.merges import follow_up, unblocking
 from sot_tui.screens.merges.proposal import MergeProposal
 from sot_tui.screens.merges.target_picker import TargetBranchPicker
 from sot_tui.screens.merges.way_on import WayOn, find_way_on, find_way_past_rivals
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from sot_tui.fleet.merges import MergeQueueEntry
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.text_box.field_draft import FieldDraft
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.fleet.overview import AgentListEntry
+lazy from sot_tui.screens.text_box.field_draft import FieldDraft
+lazy from sot_tui.screens.window_state import MachineState
 
 OUTPUT_POLL_SECS = 0.25
 _MAX_WIDTH = 100

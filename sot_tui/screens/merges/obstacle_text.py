@@ -1,17 +1,13 @@
 """The words for a task that cannot land as the user has decided, and for the key that leads on. No I/O."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from sot_tui.fleet.lifecycle.phases import Cause, Phase, Step
 from sot_tui.fleet.queries.branch_titles import name_branch, name_tasks_in
 from sot_tui.fleet.queries.combined_requests import list_tasks_of_update
 from sot_tui.screens.actions import KeyContext, key_label_for
-
-if TYPE_CHECKING:
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.fleet.overview import AgentListEntry
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 
 class _WayOn(NamedTuple):

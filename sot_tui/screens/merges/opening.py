@@ -1,8 +1,8 @@
 """Decides which dialog the merge key (`M`) opens for the accepted tasks or the selected agent."""
 
-from __future__ import annotations
+from collections.abc import Callable, Sequence
 
-from typing import TYPE_CHECKING
+lazy from textual.app import App
 
 from sot_tui.fleet.lifecycle.facts import is_landing_from_shell
 from sot_tui.fleet.lifecycle.phases import Phase
@@ -16,14 +16,8 @@ from sot_tui.screens.merges.plan_dialog import MergeDialog, open_commit_dialog, 
 from sot_tui.screens.merges.queue_dialog import MergeQueueDialog
 from sot_tui.screens.pulls.dialog import PullRequestDialog
 from sot_tui.screens.reviews.status_text import does_merge_key_commit, find_git_status, would_merge_only_commit
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from textual.app import App
-
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.fleet.overview import AgentListEntry
+lazy from sot_tui.screens.window_state import MachineState
 
 
 def _has_next_step_on_github(entry: AgentListEntry) -> bool:

@@ -1,20 +1,14 @@
 """Tells the user about the tasks that a merge dialog does not plan. No I/O."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, NamedTuple
+from collections.abc import Sequence
+from typing import NamedTuple
 
 from textual.content import Content
 
-from sot_tui.fleet.overview import quote_title
+from sot_tui.fleet.overview import AgentListEntry, quote_title
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.merges.plan_text import LABEL_CELLS
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.fleet.overview import AgentListEntry
 
 _MAX_NAMES = 3
 _MAX_LINES = 3

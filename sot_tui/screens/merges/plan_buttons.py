@@ -1,15 +1,8 @@
 """Labels the merge dialog's buttons with what they would do now. No I/O."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
-from sot_tui.screens.merges.proposal import GO_ON
-
-if TYPE_CHECKING:
-    from sot_tui.engine.client import MergeOutputTail
-    from sot_tui.screens.merges.proposal import MergeProposal
-    from sot_tui.screens.merges.way_on import WayOn
+from sot_tui.screens.merges.proposal import GO_ON, MergeProposal
+lazy from sot_tui.engine.client import MergeOutputTail
+lazy from sot_tui.screens.merges.way_on import WayOn
 
 
 def label_buttons(proposal: MergeProposal, output: MergeOutputTail, way_on: WayOn | None) -> dict[str, str]:

@@ -8,11 +8,12 @@ the tasks, `proposal` holds the plans and the user's choices, `plan_text` and `p
 lays them out, and `landing_dialog` follows the running merge.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable, Sequence
+from typing import Any
 
 from textual import work
+lazy from textual.app import App, ComposeResult
+lazy from textual.content import Content
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine.client import (
@@ -21,6 +22,7 @@ from sot_tui.engine.client import (
     MergePreview,
     PlanMergeUndo,
     PreviewMerges,
+    SentProject,
 )
 from sot_tui.git.merges.pending.offers import find_offer_of_project
 from sot_tui.git.merges.plan import MERGE, PULL_REQUEST
@@ -37,16 +39,8 @@ from sot_tui.screens.merges.proposal import ONE_EACH, MergeProposal
 from sot_tui.screens.pulls.dialog import PullRequestDialog
 from sot_tui.screens.servers import sending
 from sot_tui.screens.servers.fetch_dialog import FetchDialog
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from textual.app import App, ComposeResult
-    from textual.content import Content
-
-    from sot_tui.engine.client import SentProject
-    from sot_tui.fleet.merges import MergeQueueEntry
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.fleet.merges import MergeQueueEntry
+lazy from sot_tui.screens.window_state import MachineState
 
 
 class MergeDialog(LandingDialog):

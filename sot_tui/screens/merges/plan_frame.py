@@ -1,25 +1,18 @@
 """Lays out the merge dialog. The plan, or a merge's output, gets the rows that the other parts leave."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Sequence
 
 from textual.containers import Horizontal, Vertical, VerticalScroll
 from textual.content import Content
+lazy from textual.app import ComposeResult
 
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.dialogs.yes_no import ActionButton, ConfirmationButton
 from sot_tui.screens.merges import plan_text
 from sot_tui.screens.widgets.status_lines import KeyHintLine
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from textual.app import ComposeResult
-
-    from sot_tui.screens.merges.form import MergeForm
-    from sot_tui.screens.merges.proposal import MergeProposal
+lazy from sot_tui.screens.merges.form import MergeForm
+lazy from sot_tui.screens.merges.proposal import MergeProposal
 
 _MAX_STATUS_LINES = 6
 _FRAME_ROWS = 6

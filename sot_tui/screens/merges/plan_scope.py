@@ -1,19 +1,14 @@
 """Decides which tasks the merge dialog plans besides those that the user selected, and what it calls them. No I/O."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, NamedTuple
+from collections.abc import Callable, Iterable, Sequence
+from typing import NamedTuple
 
 from sot_tui.fleet.queries.branch_titles import get_branch, get_title, list_tasks_below
 from sot_tui.fleet.queries.combined_requests import list_tasks_of_update
 from sot_tui.screens.list import accepted
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Sequence
-
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.fleet.values.fleet import Fleet
-    from sot_tui.screens.merges.proposal import MergeProposal
+lazy from sot_tui.fleet.overview import AgentListEntry
+lazy from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.screens.merges.proposal import MergeProposal
 
 
 class PlanScope(NamedTuple):

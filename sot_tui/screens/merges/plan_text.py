@@ -4,10 +4,9 @@ A plan consists of "facts": (label, text) pairs such as `("Check", "make test")`
 which facts are commands, which are conflicts, and which are routine and shown only with the details.
 """
 
-from __future__ import annotations
-
 import os
-from typing import TYPE_CHECKING, NamedTuple
+from collections.abc import Iterable
+from typing import NamedTuple
 
 from textual.content import Content
 
@@ -17,11 +16,7 @@ from sot_tui.git.merges.pending.expectation import describe_check, list_conflict
 from sot_tui.git.merges.plan import PULL_REQUEST
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from sot_tui.screens.merges.proposal import MergeProposal, PlannedMerge
+lazy from sot_tui.screens.merges.proposal import MergeProposal, PlannedMerge
 
 LABEL_CELLS = 12
 _COUNT_CELLS = 4

@@ -1,15 +1,13 @@
 """Pure functions that describe the merge queue in the agent list, on the message line and in its dialog."""
 
-from __future__ import annotations
-
 from collections import Counter
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Collection, Iterable
 
 from sot_tui.engine.client import CommandOutcome
 from sot_tui.fleet.lifecycle.facts import is_landing_from_shell
 from sot_tui.fleet.lifecycle.phases import Phase
-from sot_tui.fleet.merges import MergeState, find_unresolved_merge
-from sot_tui.fleet.overview import quote_title
+from sot_tui.fleet.merges import MergeQueueEntry, MergeState, find_unresolved_merge
+from sot_tui.fleet.overview import AgentListEntry, quote_title
 from sot_tui.fleet.queries.branch_titles import omit_own_title
 from sot_tui.fleet.status.attention import AttentionReason
 from sot_tui.fleet.status.display import build_display_status
@@ -17,13 +15,7 @@ from sot_tui.fleet.values.states import State
 from sot_tui.git.checks.check import CheckState
 from sot_tui.git.merges.pending.expectation import NO_COMMITS, NOT_PUSHED
 from sot_tui.screens.actions import key_label_for
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Collection, Iterable
-
-    from sot_tui.fleet.merges import MergeQueueEntry
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 _RESULT_SECS = 15.0
 """How long the message line reports a queue that has finished without a failure."""

@@ -1,19 +1,20 @@
 """The merge dialog's model: the merge plans, the user's choices, and the requests that they result in. No I/O."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
-from sot_tui.engine.client import ConfirmedMergeRequest, UserMergeOptions
+from sot_tui.engine.client import (
+    ConfirmedMergeRequest,
+    MergePreview,
+    MergeVariantPreview,
+    UserConfirmedMergePlan,
+    UserMergeOptions,
+)
 from sot_tui.fleet.overview import quote_title
 from sot_tui.fleet.queries.branch_titles import replace_branches
 from sot_tui.git.merges.pending.expectation import LandingForecast, format_landing_title
 from sot_tui.git.merges.plan import MERGE, PULL_REQUEST, REBASE, SQUASH
 from sot_tui.screens.actions import KeyContext, key_label_for
-
-if TYPE_CHECKING:
-    from sot_tui.engine.client import MergePreview, MergeVariantPreview, UserConfirmedMergePlan
 
 ONE_EACH = "each"
 """The choice of a pull request for each of several tasks, where `PULL_REQUEST` sends them as one."""

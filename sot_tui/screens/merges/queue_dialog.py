@@ -1,15 +1,15 @@
 """The merge queue's dialog: every machine's waiting, running and finished merges, with the selected one's output."""
 
-from __future__ import annotations
-
+from collections.abc import Collection, Sequence
 from functools import partial
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from textual import on, work
 from textual.containers import Vertical
+lazy from textual.app import ComposeResult
 
 from sot_tui.engine.client import CancelMerges, DismissFinishedMerge, MergeOutputTail, ReadMergeOutput
-from sot_tui.fleet.merges import MergeState, is_below_later_landing
+from sot_tui.fleet.merges import MergeQueueEntry, MergeState, is_below_later_landing
 from sot_tui.fleet.overview import quote_title
 from sot_tui.fleet.queries.branch_titles import omit_own_title
 from sot_tui.screens import show
@@ -21,14 +21,7 @@ from sot_tui.screens.merges.plan_dialog import MergeDialog, open_commit_dialog, 
 from sot_tui.screens.widgets.lines import LineList, StyledTextSpan
 from sot_tui.screens.widgets.reader import TextViewer
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Sequence
-
-    from textual.app import ComposeResult
-
-    from sot_tui.fleet.merges import MergeQueueEntry
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.screens.window_state import MachineState
 
 _MAX_WIDTH = 140
 _MAX_HEIGHT = 48

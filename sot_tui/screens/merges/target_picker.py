@@ -1,30 +1,22 @@
 """The dialogs for choosing where work goes: its machine, the branch to merge into, or the tasks to go on from."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, NamedTuple
+from collections.abc import Sequence
+from typing import NamedTuple
 
 from textual import on
 from textual.containers import Vertical
 from textual.widgets import Input
+lazy from textual.app import ComposeResult
 
 from sot_tui.base.plurals import pluralize
 from sot_tui.screens import show
-from sot_tui.screens.actions import KeyContext
+from sot_tui.screens.actions import KeyContext, UserAction
 from sot_tui.screens.base_screen import Dialog
 from sot_tui.screens.widgets.field import TextField
 from sot_tui.screens.widgets.lines import LineList, StyledTextSpan
 from sot_tui.screens.widgets.status_lines import KeyHintLine
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from textual.app import ComposeResult
-
-    from sot_tui.fleet.queries.predecessors import Candidate
-    from sot_tui.screens.actions import UserAction
-    from sot_tui.screens.window_state import MachineState
-
+lazy from sot_tui.fleet.queries.predecessors import Candidate
+lazy from sot_tui.screens.window_state import MachineState
 
 _BAR_CELLS = 2
 _CHAIN_NOTE = (

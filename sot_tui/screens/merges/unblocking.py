@@ -1,18 +1,12 @@
 """Takes the step that leads on from a task that cannot land, or that needs the work of others."""
 
-from __future__ import annotations
-
 import os
-from typing import TYPE_CHECKING
 
-from sot_tui.engine.client import CommandOutcome, FollowTasks, SendBackTasks, UnblockTask
+from sot_tui.engine.client import CommandOutcome, FollowTasks, SendBackTasks, TaskToSendBack, UnblockTask
 from sot_tui.fleet.lifecycle.phases import Step
 from sot_tui.screens.merges import follow_up
-
-if TYPE_CHECKING:
-    from sot_tui.engine.client import TaskToSendBack
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.fleet.overview import AgentListEntry
+lazy from sot_tui.screens.window_state import MachineState
 
 
 async def unblock(machine: MachineState, line: AgentListEntry) -> tuple[Step, CommandOutcome]:

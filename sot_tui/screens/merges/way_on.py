@@ -1,18 +1,14 @@
 """Chooses what the merge dialog offers for a task that will not land, if no agent has anything to fix. No I/O."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from sot_tui.fleet.lifecycle.phases import Phase
 from sot_tui.fleet.queries.branch_titles import find_agent_on_branch
 from sot_tui.screens.merges import obstacle_text
-
-if TYPE_CHECKING:
-    from sot_tui.engine.client import MergePreview
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.merges.proposal import MergeProposal
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.engine.client import MergePreview
+lazy from sot_tui.fleet.overview import AgentListEntry
+lazy from sot_tui.screens.merges.proposal import MergeProposal
+lazy from sot_tui.screens.window_state import MachineState
 
 
 class WayOn(NamedTuple):

@@ -1,20 +1,13 @@
 """Builds the escape sequences of a frame. It tracks the cursor and the current style, and sends only what changes."""
 
-from __future__ import annotations
-
+from collections.abc import Sequence
 from itertools import groupby
 from operator import attrgetter
-from typing import TYPE_CHECKING
 from zlib import crc32
 
 from sot_tui.base.text import WORD_JOINER, ZERO_WIDTH_JOINER
-from sot_tui.screens.output.screen_cells import find_uncertain_words, make_cell
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.screens.output.screen_cells import OuterTerminalCell, SgrStyle
-    from sot_tui.screens.output.scrolling import ScrollRegion
+from sot_tui.screens.output.screen_cells import OuterTerminalCell, SgrStyle, find_uncertain_words, make_cell
+lazy from sot_tui.screens.output.scrolling import ScrollRegion
 
 RESET_STYLE = "\x1b[0m"
 _END_LINK = "\x1b]8;;\x1b\\"

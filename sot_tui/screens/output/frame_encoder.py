@@ -4,23 +4,17 @@ The copy is only correct if every encoded frame reaches the terminal. Call `forg
 been lost, or if anything else may have drawn on the terminal.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
 from itertools import compress, count
 from operator import is_not
-from typing import TYPE_CHECKING
+
+lazy from rich.color import ColorSystem
 
 from sot_tui.screens.internals.compositor import ScreenUpdate, get_screen_size, iter_strips_with_positions
 from sot_tui.screens.output import scrolling
 from sot_tui.screens.output.escape_writer import EscapeWriter
 from sot_tui.screens.output.screen_cells import UNKNOWN_CELL, OuterTerminalCell, make_cell, split_into_cells
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping, Sequence
-
-    from rich.color import ColorSystem
-
 
 _MAX_REDRAWN_GAP = 4
 """Redrawing this many unchanged cells is no longer than moving the cursor past them."""

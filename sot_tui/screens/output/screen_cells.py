@@ -4,25 +4,19 @@ Styles and cells are interned and compared by identity, so comparing two lines n
 evicts a style or cell, equal cells look different and are sent again, which is harmless.
 """
 
-from __future__ import annotations
-
 import re
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from functools import lru_cache
 from itertools import repeat
 from operator import attrgetter
-from typing import TYPE_CHECKING
 
 from rich import cells as rich_cells
+lazy from rich.color import ColorSystem
+lazy from textual.strip import Strip
 
 from sot_tui.screens import letters
 from sot_tui.screens.internals.widgets import get_sgr_codes
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
-
-    from rich.color import ColorSystem
-    from textual.strip import Strip
 
 _SGR_PARAMETER = re.compile(r"[34]8;5;\d+|[34]8;2;\d+;\d+;\d+|\d+")
 """One attribute of a style sequence, such as `1` (bold), `38;5;208` or `48;2;0;0;255`."""

@@ -3,20 +3,15 @@
 A wrong guess only costs bytes: whatever still differs after the scroll is drawn as usual.
 """
 
-from __future__ import annotations
-
 from collections import Counter
+from collections.abc import Sequence
 from itertools import compress
 from operator import attrgetter, is_not
-from typing import TYPE_CHECKING
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.screens.output.screen_cells import UNKNOWN_CELL, OuterTerminalCell
 
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    Lines = Sequence[list[OuterTerminalCell]]
+type Lines = Sequence[list[OuterTerminalCell]]
 
 _SCROLL_BYTES = 40
 _MOVE_BYTES = 8

@@ -1,21 +1,15 @@
 """The corrections that the user can make to a plan. Each returns the request for the next preview. No I/O."""
 
-from __future__ import annotations
-
+from collections.abc import Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from sot_tui.agents import catalog
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.permission_modes import EDITS_AND_CHECK, SANDBOX, USUAL
-from sot_tui.fleet.planned.task_list import BY_USER, NESTINGS, RUNS, TaskList
+from sot_tui.fleet.planned.task_list import BY_USER, NESTINGS, RUNS, ListReport, TaskList
 from sot_tui.screens.planned.defaults import TIME_LIMITS
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.engine.client import PlanTasks, TaskPlan
-    from sot_tui.fleet.planned.task_list import ListReport
+lazy from sot_tui.engine.client import PlanTasks, TaskPlan
 
 
 def _cycle[T](choices: Sequence[T], current: T) -> T:

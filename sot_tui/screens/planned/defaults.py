@@ -1,14 +1,9 @@
 """What the dashboard's plan proposes where the user has chosen nothing. The command line has no such defaults."""
 
-from __future__ import annotations
-
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from sot_tui.agents.permission_modes import SANDBOX
-
-if TYPE_CHECKING:
-    from sot_tui.engine.client import PlanTasks, TaskPlan
+lazy from sot_tui.engine.client import PlanTasks, TaskPlan
 
 DEFAULT_TRIES = 2
 TIME_LIMITS = (3600, 2 * 3600, 4 * 3600, 8 * 3600, 0, 900, 1800)

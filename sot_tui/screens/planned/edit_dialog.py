@@ -1,11 +1,8 @@
 """Edits a planned task's text and start condition. The text is a draft until the engine has stored it."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from textual import work
 from textual.containers import Vertical
+lazy from textual.app import ComposeResult
 
 from sot_tui.base.errors import RefusedError, UsageError
 from sot_tui.engine.client import ChangeTask, PromptTarget
@@ -19,13 +16,9 @@ from sot_tui.screens.text_box.attaching import Destination
 from sot_tui.screens.text_box.field_draft import FieldDraft, note_restored
 from sot_tui.screens.widgets.field import build_form_row
 from sot_tui.screens.widgets.status_lines import KeyHintLine
-
-if TYPE_CHECKING:
-    from textual.app import ComposeResult
-
-    from sot_tui.fleet.planned.values import PlannedTask
-    from sot_tui.screens.mail.drafts import Draft
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.fleet.planned.values import PlannedTask
+lazy from sot_tui.screens.mail.drafts import Draft
+lazy from sot_tui.screens.window_state import MachineState
 
 
 class EditTaskDialog(Dialog[None]):

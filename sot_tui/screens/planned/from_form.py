@@ -1,9 +1,7 @@
 """Decides whether the start form's text is one task or a list, and takes it to its plan."""
 
-from __future__ import annotations
-
 from dataclasses import replace
-from typing import TYPE_CHECKING
+from typing import Any
 
 from sot_tui.agents.permission_modes import SANDBOX
 from sot_tui.base.errors import RefusedError
@@ -12,12 +10,8 @@ from sot_tui.screens.dialogs.confirm import ChoiceDialog, ConfirmDialog
 from sot_tui.screens.dialogs.project import ask_if_due
 from sot_tui.screens.planned.plan_dialog import PlanDialog, Unplanned
 from sot_tui.screens.servers.sending import find_sent_project
-
-if TYPE_CHECKING:
-    from typing import Any
-
-    from sot_tui.engine.client import PlanTasks
-    from sot_tui.screens.base_screen import BaseScreen
+lazy from sot_tui.engine.client import PlanTasks
+lazy from sot_tui.screens.base_screen import BaseScreen
 
 
 async def plan_from_form(screen: BaseScreen[Any], request: PlanTasks) -> str | Unplanned:

@@ -1,24 +1,18 @@
 """Where an open plan's tasks will run, and what is asked when the user chooses a server."""
 
-from __future__ import annotations
-
 import os
+from collections.abc import Callable
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
-from sot_tui.engine.client import CompareWithClone, ProposeCopy, ReadProjectQuestion
+from sot_tui.engine.client import CompareWithClone, PlanTasks, ProposeCopy, ReadProjectQuestion, TaskPlan
 from sot_tui.screens.dialogs.project import ask_if_due, open_project_dialog
 from sot_tui.screens.merges.target_picker import MachinePicker
 from sot_tui.screens.servers import sending
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.engine.client import PlanTasks, TaskPlan
-    from sot_tui.fleet.planned.warnings.values import PlanWarning
-    from sot_tui.git.working_copy.values import ProjectQuestion
-    from sot_tui.screens.base_screen import BaseScreen
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.fleet.planned.warnings.values import PlanWarning
+lazy from sot_tui.git.working_copy.values import ProjectQuestion
+lazy from sot_tui.screens.base_screen import BaseScreen
+lazy from sot_tui.screens.window_state import MachineState
 
 
 class Place(NamedTuple):

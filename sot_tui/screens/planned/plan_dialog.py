@@ -3,16 +3,15 @@
 Every correction changes the request, and the engine then makes the plan anew.
 """
 
-from __future__ import annotations
-
+from collections.abc import Awaitable
 from dataclasses import replace
 from enum import Enum, auto
-from typing import TYPE_CHECKING
 
 from textual import on
 from textual.widgets import Button
+lazy from textual.events import Key
 
-from sot_tui.engine.client import format_command_failure
+from sot_tui.engine.client import PlanTasks, TaskPlan, format_command_failure
 from sot_tui.fleet.machine_keys import prefix_key_with_machine
 from sot_tui.fleet.planned.task_list import ListLine
 from sot_tui.fleet.planned.warnings.agents import BROKEN_SANDBOX
@@ -27,15 +26,8 @@ from sot_tui.screens.planned.plan_rows import (
 from sot_tui.screens.planned.plan_view import PlanView
 from sot_tui.screens.planned.settling import WarningSettler
 from sot_tui.screens.planned.trials import follow_trials, wait_for_trial
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable
-
-    from textual.events import Key
-
-    from sot_tui.engine.client import PlanTasks, TaskPlan
-    from sot_tui.screens.actions import UserAction
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.screens.actions import UserAction
+lazy from sot_tui.screens.window_state import MachineState
 
 _WAITING = "waiting for the base"
 

@@ -1,16 +1,12 @@
 """The rows of the plan dialog's list, and how each is drawn. No I/O."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, NamedTuple
+from collections.abc import Mapping, Sequence
+from typing import NamedTuple
 
 from sot_tui.fleet.planned.task_list import ListLine, summarize_earlier_lines
 from sot_tui.fleet.planned.warnings.values import PlanWarning
 from sot_tui.screens import show
 from sot_tui.screens.widgets.lines import StyledTextSpan
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
 
 
 class FoldedLines(NamedTuple):

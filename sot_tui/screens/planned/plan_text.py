@@ -1,28 +1,20 @@
 """The words of the plan dialog: its settings, and what to do about a warning."""
 
-from __future__ import annotations
+from collections.abc import Sequence
 
-from typing import TYPE_CHECKING
+lazy from textual.content import Content
 
 from sot_tui.fleet.machine_keys import name_machine
 from sot_tui.fleet.planned.agents import TaskAgent, describe_agents, describe_modes
 from sot_tui.fleet.planned.conditions import format_condition_in_plan
-from sot_tui.fleet.planned.task_list import IN_ORDER, MEANINGS, RUN_COSTS
+from sot_tui.fleet.planned.task_list import IN_ORDER, MEANINGS, RUN_COSTS, ListLine, ListReport
 from sot_tui.fleet.planned.values import format_time_limit
 from sot_tui.fleet.planned.warnings.kinds import get_kind
 from sot_tui.fleet.planned.warnings.trials import ON_TRIAL
-from sot_tui.fleet.planned.warnings.values import Solution
+from sot_tui.fleet.planned.warnings.values import PlanWarning, Solution
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from textual.content import Content
-
-    from sot_tui.engine.client import PlanTasks, TaskPlan
-    from sot_tui.fleet.planned.task_list import ListLine, ListReport
-    from sot_tui.fleet.planned.warnings.values import PlanWarning
+lazy from sot_tui.engine.client import PlanTasks, TaskPlan
 
 _LABEL_GAP_CELLS = 2
 _SETTING_ROWS = 8

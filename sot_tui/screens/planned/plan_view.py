@@ -1,16 +1,15 @@
 """Draws a plan: its settings, its tasks and its warnings. `plan_dialog.py` adds the keys."""
 
-from __future__ import annotations
-
 import os
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from textual import on
 from textual.containers import Horizontal, Vertical
 from textual.content import Content
 from textual.events import Resize
+lazy from textual.app import ComposeResult
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.plurals import pluralize
@@ -34,15 +33,8 @@ from sot_tui.screens.planned.plan_rows import (
 from sot_tui.screens.widgets.lines import LineList, LineNumberKeys, StyledTextSpan
 from sot_tui.screens.widgets.reader import TextViewer
 from sot_tui.screens.widgets.status_lines import KeyHintLine
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
-
-    from textual.app import ComposeResult
-
-    from sot_tui.engine.client import PlanTasks, TaskPlan
-    from sot_tui.screens.window_state import MachineState
-
+lazy from sot_tui.engine.client import PlanTasks, TaskPlan
+lazy from sot_tui.screens.window_state import MachineState
 
 _FRAME_ROWS = 8
 """The rows of the window that are never available for the settings, the list and the notes."""

@@ -1,30 +1,22 @@
 """The plan of a list that an agent has proposed. It also shows the list's whole text, which the user did not write."""
 
-from __future__ import annotations
-
 import os
 from dataclasses import replace
-from typing import TYPE_CHECKING
+from typing import Any
 
 from sot_tui.agents import catalog
-from sot_tui.engine.client import DeclineProposal, PlanTasks
+from sot_tui.engine.client import DeclineProposal, PlanTasks, TaskPlan
 from sot_tui.fleet.planned.task_list import TaskList
 from sot_tui.screens import show
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.dialogs.project import ask_if_due
 from sot_tui.screens.planned.plan_dialog import PlanDialog, Unplanned
-from sot_tui.screens.planned.plan_rows import QuotedLine
-
-if TYPE_CHECKING:
-    from typing import Any
-
-    from sot_tui.engine.client import TaskPlan
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.fleet.planned.proposals import Proposal
-    from sot_tui.screens.base_screen import BaseScreen
-    from sot_tui.screens.planned.plan_rows import PlanRow
-    from sot_tui.screens.widgets.lines import StyledTextSpan
-    from sot_tui.screens.window_state import MachineState
+from sot_tui.screens.planned.plan_rows import PlanRow, QuotedLine
+lazy from sot_tui.fleet.overview import AgentListEntry
+lazy from sot_tui.fleet.planned.proposals import Proposal
+lazy from sot_tui.screens.base_screen import BaseScreen
+lazy from sot_tui.screens.widgets.lines import StyledTextSpan
+lazy from sot_tui.screens.window_state import MachineState
 
 _SPARE_CELLS = 3
 """Kept free after each line of the text, since a row that is too long would be cut."""

@@ -1,12 +1,10 @@
 """Settles a plan's warnings: applies the solution that a warning's kind names."""
 
-from __future__ import annotations
-
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from sot_tui.agents.permission_modes import SANDBOX
-from sot_tui.engine.client import CompleteWord, PromptTarget, ProposeCopy
+from sot_tui.engine.client import CompleteWord, PlanTasks, PromptTarget, ProposeCopy
 from sot_tui.fleet.planned.task_list import IN_ORDER, PHASES
 from sot_tui.fleet.planned.warnings.agents import TRUST
 from sot_tui.fleet.planned.warnings.values import PlanWarning, Solution
@@ -14,10 +12,7 @@ from sot_tui.screens.dialogs.project import open_project_dialog
 from sot_tui.screens.planned import corrections, places
 from sot_tui.screens.planned.trust import ask_for_trust
 from sot_tui.screens.servers import sending
-
-if TYPE_CHECKING:
-    from sot_tui.engine.client import PlanTasks
-    from sot_tui.screens.planned.plan_view import PlanView
+lazy from sot_tui.screens.planned.plan_view import PlanView
 
 
 class WarningSettler:

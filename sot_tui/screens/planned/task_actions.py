@@ -1,22 +1,16 @@
 """What the list's keys do on a planned task's line: edit it, start it now, move it or cancel it."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Sequence
 
 from sot_tui.base.plurals import pluralize
 from sot_tui.engine.client import CancelTask, ChangeTask
 from sot_tui.fleet.planned.conditions import NOW
 from sot_tui.screens.dialogs.confirm import ConfirmDialog, Dangerous
 from sot_tui.screens.planned.edit_dialog import EditTaskDialog
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.fleet.planned.values import PlannedTask
-    from sot_tui.screens.base_screen import BaseScreen
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.fleet.overview import AgentListEntry
+lazy from sot_tui.fleet.planned.values import PlannedTask
+lazy from sot_tui.screens.base_screen import BaseScreen
+lazy from sot_tui.screens.window_state import MachineState
 
 
 async def run_action(screen: BaseScreen[None], name: str, lines: Sequence[AgentListEntry]) -> None:

@@ -1,18 +1,13 @@
 """Keeps an open plan up to date with the trials of its base and its agents. No key waits for it."""
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import replace
-from typing import TYPE_CHECKING, Protocol
+from typing import Protocol
 
 from sot_tui.agents.permission_modes import SANDBOX
-from sot_tui.engine.client import CountTrials
+from sot_tui.engine.client import CountTrials, PlanTasks, TaskPlan
 from sot_tui.screens.planned.places import find_place
-
-if TYPE_CHECKING:
-    from sot_tui.engine.client import PlanTasks, TaskPlan
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.screens.window_state import MachineState
 
 POLL_SECS = 1.0
 

@@ -1,12 +1,10 @@
 """Has the user answer an agent's own first questions, such as whether to trust the project. We never answer them."""
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import replace
-from typing import TYPE_CHECKING
+from typing import Any
 
-from sot_tui.engine.client import CommandOutcome, CreateRow, ListFolders, OpenShell, StopAgentTerminal
+from sot_tui.engine.client import CommandOutcome, CreateRow, ListFolders, OpenShell, PlanTasks, StopAgentTerminal
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.machine_keys import prefix_key_with_machine
 from sot_tui.fleet.planned.warnings.agents import TRUST
@@ -14,13 +12,8 @@ from sot_tui.fleet.values.states import State
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.answers import sending
 from sot_tui.screens.dialogs.full_screen_question import FullScreenQuestionScreen
-
-if TYPE_CHECKING:
-    from typing import Any
-
-    from sot_tui.engine.client import PlanTasks
-    from sot_tui.screens.base_screen import BaseScreen
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.screens.base_screen import BaseScreen
+lazy from sot_tui.screens.window_state import MachineState
 
 _POLLS = 30
 _POLL_SECS = 1.0

@@ -1,11 +1,10 @@
 """The text field for a start condition, with suggestions below it."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Callable
 
 from textual import on
 from textual.containers import Vertical
+lazy from textual.app import ComposeResult
 
 from sot_tui.base.paths import split_worktree_path
 from sot_tui.fleet import labels
@@ -14,13 +13,7 @@ from sot_tui.screens.start_form.suggestions import paint_suggestion
 from sot_tui.screens.widgets.field import TextField
 from sot_tui.screens.widgets.lines import LineList
 from sot_tui.screens.widgets.suggestions import Autocomplete
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from textual.app import ComposeResult
-
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.screens.window_state import MachineState
 
 _SHOWN_LINES = 6
 _HINT = "Now. Or at 02:00, after NAME, in turn (as others finish)"

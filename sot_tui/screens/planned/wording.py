@@ -1,21 +1,15 @@
 """What the pane and the key line say about a planned task."""
 
-from __future__ import annotations
-
 import shlex
-from typing import TYPE_CHECKING
 
 from textual.content import Content
 
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.fleet.planned.agents import name_agents_of_task
 from sot_tui.fleet.planned.conditions import IN_TURN
-from sot_tui.fleet.planned.values import format_time_limit
+from sot_tui.fleet.planned.values import PlannedTask, format_time_limit
 from sot_tui.screens import show
 from sot_tui.screens.actions import key_label_for
-
-if TYPE_CHECKING:
-    from sot_tui.fleet.planned.values import PlannedTask
 
 ACTION_LABELS = {
     "open": "edit",

@@ -4,14 +4,13 @@ An open box keeps its draft's recipients even if the list selection changes. It 
 sending fails and the user has not typed since, it reopens with the error.
 """
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING
+from collections.abc import Callable
 
 from textual import work
 from textual.containers import Vertical
 from textual.content import Content
+lazy from textual.app import ComposeResult
 
 from sot_tui.fleet.planned.conditions import format_condition
 from sot_tui.fleet.values.prompts import NO_QUEUE, PromptQueue
@@ -20,16 +19,10 @@ from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.prompts.recipients import find_recipient_entry, format_recipient_names, is_mail_recipient
 from sot_tui.screens.prompts.sending import start_sending_draft
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from textual.app import ComposeResult
-
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.mail.drafts import Draft
-    from sot_tui.screens.prompts.box import PromptBox
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.fleet.overview import AgentListEntry
+lazy from sot_tui.screens.mail.drafts import Draft
+lazy from sot_tui.screens.prompts.box import PromptBox
+lazy from sot_tui.screens.window_state import MachineState
 
 
 class PromptBoxWithQueueSummary(Vertical):
@@ -88,8 +81,6 @@ class PromptBoxWithQueueSummary(Vertical):
 
     async def open(self, draft: Draft) -> None:
         if self._box is None:
-            from sot_tui.screens.prompts.box import PromptBox  # noqa: PLC0415  (too slow to import at startup)
-
             self._box = PromptBox(self._machine_state, KeyContext.PROMPT, self._send_prompt, self._changed)
             await self.mount(self._box)
         names = format_recipient_names(self._machine_state, draft.recipients)

@@ -1,13 +1,13 @@
 """The text box for writing a prompt, which saves its draft as the user types, and the dialog for scheduling it."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Callable
 
 from textual import on, work
 from textual.containers import Vertical
 from textual.content import Content
 from textual.widgets import Input, TextArea
+lazy from textual.app import ComposeResult
+lazy from textual.timer import Timer
 
 from sot_tui.base.errors import UsageError
 from sot_tui.fleet.planned.conditions import EXAMPLES, StartCondition, format_condition, parse_condition
@@ -15,23 +15,15 @@ from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import OPENING, Dialog
 from sot_tui.screens.mail import editor
-from sot_tui.screens.mail.drafts import AUTOSAVE_SECS
+from sot_tui.screens.mail.drafts import AUTOSAVE_SECS, Draft
 from sot_tui.screens.prompts.recipients import find_destination
 from sot_tui.screens.text_box.field_draft import FieldDraft
 from sot_tui.screens.text_box.prompt_field import PromptField
 from sot_tui.screens.text_box.sanitized import PASTE_LIMIT
 from sot_tui.screens.widgets.field import TextField
 from sot_tui.screens.widgets.status_lines import KeyHintLine
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from textual.app import ComposeResult
-    from textual.timer import Timer
-
-    from sot_tui.screens.mail.drafts import Draft
-    from sot_tui.screens.text_box.attaching import Destination
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.screens.text_box.attaching import Destination
+lazy from sot_tui.screens.window_state import MachineState
 
 
 class PromptBox(Vertical):

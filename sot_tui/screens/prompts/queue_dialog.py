@@ -1,11 +1,8 @@
 """The dialog for an agent's prompt queue: edit, reorder or remove prompts, and pause or resume the queue."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from textual import on, work
 from textual.containers import Vertical
+lazy from textual.app import ComposeResult
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine.client import (
@@ -19,7 +16,7 @@ from sot_tui.engine.client import (
 from sot_tui.fleet.planned.conditions import format_condition
 from sot_tui.fleet.values.prompts import NO_QUEUE, PromptQueue, QueuedPrompt
 from sot_tui.screens import show
-from sot_tui.screens.actions import KeyContext, key_label_for
+from sot_tui.screens.actions import KeyContext, UserAction, key_label_for
 from sot_tui.screens.base_screen import OPENING, Dialog
 from sot_tui.screens.dialogs.confirm import ConfirmDialog, Dangerous
 from sot_tui.screens.prompts import bar
@@ -28,14 +25,9 @@ from sot_tui.screens.prompts.recipients import find_destination, find_recipient_
 from sot_tui.screens.widgets.lines import LineList, StyledTextSpan
 from sot_tui.screens.widgets.reader import TextViewer
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine
-
-if TYPE_CHECKING:
-    from textual.app import ComposeResult
-
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.actions import UserAction
-    from sot_tui.screens.mail.drafts import Draft
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.fleet.overview import AgentListEntry
+lazy from sot_tui.screens.mail.drafts import Draft
+lazy from sot_tui.screens.window_state import MachineState
 
 _CHANGES_PROMPT = frozenset({"edit", "move_up", "move_down", "delete", "send_when"})
 

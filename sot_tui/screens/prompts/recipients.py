@@ -8,10 +8,8 @@ If a queue key names a process, a space and the conversation's key are appended,
 after a restart. If the agent is on another machine, that machine's name comes first (`fleet/machine_keys.py`).
 """
 
-from __future__ import annotations
-
+from collections.abc import Iterable
 from functools import partial
-from typing import TYPE_CHECKING
 
 from sot_tui.comm.names import is_valid_handle
 from sot_tui.engine.client import PromptTarget
@@ -19,12 +17,8 @@ from sot_tui.fleet.agent_keys import is_queue_tied_to_process
 from sot_tui.fleet.machine_keys import prefix_key_with_machine, split_machine_and_key
 from sot_tui.screens.mail.drafts import Draft
 from sot_tui.screens.text_box.attaching import Destination
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.fleet.overview import AgentListEntry
+lazy from sot_tui.screens.window_state import MachineState
 
 
 def can_write_to(line: AgentListEntry) -> bool:

@@ -1,9 +1,7 @@
 """Sends the user's text to agents: as a prompt, or as a message if the agent only has an inbox."""
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING
+from collections.abc import Coroutine
 
 from sot_tui.agents.prompts import syntax
 from sot_tui.base.errors import SotError
@@ -23,13 +21,9 @@ from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.prompts.recipients import find_recipient_entry, is_mail_recipient, recipient_for_agent
 from sot_tui.screens.text_box.attaching import Destination
 from sot_tui.screens.text_box.recall import remember_prompt
-
-if TYPE_CHECKING:
-    from collections.abc import Coroutine
-
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.mail.drafts import Draft, DraftStore
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.fleet.overview import AgentListEntry
+lazy from sot_tui.screens.mail.drafts import Draft, DraftStore
+lazy from sot_tui.screens.window_state import MachineState
 
 AGENT_REMOVED_MESSAGE = "it is no longer in the list"
 _QUEUE_POLL_SECS = 0.02

@@ -5,20 +5,22 @@ conversation: Cancel has the initial focus, and if those are longer than the dia
 instead. Closing the dialog stops the project's check command if it is running, but does not stop a push.
 """
 
-from __future__ import annotations
-
 import os
-from typing import TYPE_CHECKING
+from collections.abc import Callable
 
 from textual import on, work
 from textual.containers import Horizontal, Vertical
 from textual.content import Content
 from textual.widgets import Button, Input
+lazy from textual.app import ComposeResult
+lazy from textual.widget import Widget
 
 from sot_tui.engine.client import (
     CancelPullRequestJob,
     CommandOutcome,
     PlanNextPullRequestStep,
+    PullRequestJobProgress,
+    PullRequestPreview,
     RunPlannedPullRequestStep,
 )
 from sot_tui.screens import show
@@ -31,16 +33,8 @@ from sot_tui.screens.text_box.field_draft import FieldDraft, note_restored
 from sot_tui.screens.widgets.field import TextField
 from sot_tui.screens.widgets.radio_choice import RadioGroup, RadioOption
 from sot_tui.screens.widgets.status_lines import KeyHintLine
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from textual.app import ComposeResult
-    from textual.widget import Widget
-
-    from sot_tui.engine.client import PullRequestJobProgress, PullRequestPreview
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.fleet.overview import AgentListEntry
+lazy from sot_tui.screens.window_state import MachineState
 
 _MAX_WIDTH = 90
 _LABEL_CELLS = 11

@@ -3,17 +3,20 @@
 Other people wrote that text, so it is sent only when the user presses a key, after having scrolled to its end.
 """
 
-from __future__ import annotations
-
 import os
-from typing import TYPE_CHECKING
 
 from textual import on, work
 from textual.containers import Horizontal, Vertical
 from textual.content import Content
 from textual.widgets import Button
+lazy from textual.app import ComposeResult
 
-from sot_tui.engine.client import CommandOutcome, MarkPullRequestFeedbackHandled, ReadPullRequestFeedback
+from sot_tui.engine.client import (
+    CommandOutcome,
+    MarkPullRequestFeedbackHandled,
+    PullRequestFeedbackPreview,
+    ReadPullRequestFeedback,
+)
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.dialogs.yes_no import ConfirmationButton, YesNoDialog
@@ -21,12 +24,7 @@ from sot_tui.screens.merges import follow_up
 from sot_tui.screens.pulls import jobs
 from sot_tui.screens.pulls.paged_text import MustReadTextView
 from sot_tui.screens.widgets.status_lines import KeyHintLine
-
-if TYPE_CHECKING:
-    from textual.app import ComposeResult
-
-    from sot_tui.engine.client import PullRequestFeedbackPreview
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.screens.window_state import MachineState
 
 _MAX_WIDTH = 110
 _STATUS_LINES = 3

@@ -1,16 +1,10 @@
 """Runs pull request commands on the engine, and waits for them to finish."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Callable
 
 from sot_tui.base.errors import SotError
 from sot_tui.engine.client import Command, PullRequestJobProgress, WaitForPullRequestJob
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.screens.window_state import MachineState
 
 AGENT_GONE = "That agent is no longer in the list"
 

@@ -1,18 +1,12 @@
 """Scrollable widgets that track whether all of their text has been on screen."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from textual.containers import VerticalScroll
+lazy from textual.app import ComposeResult
+lazy from textual.content import Content
+lazy from textual.geometry import Size
 
 from sot_tui.screens import show
 from sot_tui.screens.text_box.sanitized import SanitizedTextArea
-
-if TYPE_CHECKING:
-    from textual.app import ComposeResult
-    from textual.content import Content
-    from textual.geometry import Size
 
 
 class MustReadTextView(VerticalScroll, can_focus=False):

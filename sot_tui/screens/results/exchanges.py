@@ -4,24 +4,16 @@ Prompts that sot-tui sent about a branch, such as to resolve a conflict, do not 
 messages from other agents.
 """
 
-from __future__ import annotations
-
 import re
+from collections.abc import Iterable
 from dataclasses import replace
-from typing import TYPE_CHECKING
+from typing import NamedTuple
 
-from sot_tui.agents.transcripts.reading.entries import ANSWER, MAIL, PROMPT
-from sot_tui.base.light_typing import NamedTuple
+from sot_tui.agents.transcripts.reading.entries import ANSWER, MAIL, PROMPT, TranscriptEntry
 from sot_tui.base.task_text import BRANCH_UPKEEP_PROMPT
 from sot_tui.comm.report_line import find_report
-from sot_tui.engine.client import ReadConversationPage
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from sot_tui.agents.transcripts.reading.entries import TranscriptEntry
-    from sot_tui.engine.client import EngineClient
-    from sot_tui.screens.conversation.values import Transcript
+from sot_tui.engine.client import EngineClient, ReadConversationPage
+lazy from sot_tui.screens.conversation.values import Transcript
 
 _MAX_PAGES = 40
 """The most pages that are read from a log's start, and from its end."""

@@ -1,7 +1,5 @@
 """Renders an answer's Markdown as the conversation does, but to named styles, so that the rows suit every theme."""
 
-from __future__ import annotations
-
 from rich.style import Style
 
 from sot_tui.screens.conversation.rendering import INDENT, EntryRenderer

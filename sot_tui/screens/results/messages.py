@@ -1,23 +1,17 @@
 """Reads and words the messages that a task has sent and got, for its page."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Sequence
 
 from sot_tui.base.clock import parse_timestamp
 from sot_tui.base.program import NAME
 from sot_tui.comm.names import NOTICE_SENDER
-from sot_tui.engine.client import MessageKind, SearchMail
+from sot_tui.engine.client import EngineClient, InboxMessage, MessageKind, SearchMail
 from sot_tui.fleet import labels
 from sot_tui.fleet.overview import quote_title
 from sot_tui.fleet.roster import get_roster
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.engine.client import EngineClient, InboxMessage
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.comm import questions
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 _MAX_SEARCHES = 20
 """Each covers about a megabyte of inboxes, the most recently changed first."""
@@ -62,8 +56,6 @@ def describe_messages(fleet: Fleet, agent: AgentView, messages: Sequence[InboxMe
 def _describe_message(fleet: Fleet, agent: AgentView, message: InboxMessage) -> str:
     """Return one line such as "Asked @bob (open): …", from the point of view of `agent`."""
     is_received = message.inbox == agent.address
-    from sot_tui.comm import questions  # noqa: PLC0415  (not needed for the first frame)
-
     kind, question_id, text = questions.split_message(message.text)
     other = _name_agent(fleet, message.sender if is_received else message.inbox, message.sent_at)
     if kind == questions.QUESTION:

@@ -4,26 +4,24 @@ The review shows it above the diff, and the pane beside the list shows its start
 `TaskPage.list_parts`.
 """
 
-from __future__ import annotations
-
+from collections.abc import Iterable, Sequence
 from enum import Enum, auto
 from functools import lru_cache
-from typing import TYPE_CHECKING
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.base.task_text import CONTEXT_START
 from sot_tui.comm.report_line import remove_keyword
 from sot_tui.fleet.checks.turn_end import describe_missing_report
 from sot_tui.fleet.checks.wording import describe_check_in_full, needs_a_look
 from sot_tui.fleet.lifecycle.phases import Cause, Phase
-from sot_tui.fleet.overview import quote_title
+from sot_tui.fleet.overview import AgentListEntry, quote_title
 from sot_tui.fleet.queries import predecessors
 from sot_tui.fleet.queries.branch_titles import list_tasks_below, name_tasks_in
 from sot_tui.git import summary
 from sot_tui.git.checks.check import CheckState, CheckStep
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
-from sot_tui.screens.conversation.values import transcript_for_agent
+from sot_tui.screens.conversation.values import Transcript, transcript_for_agent
 from sot_tui.screens.list import accepted
 from sot_tui.screens.list.wording import quote_task_in_folder
 from sot_tui.screens.merges import obstacle_text
@@ -33,16 +31,11 @@ from sot_tui.screens.results.messages import describe_messages, read_task_messag
 from sot_tui.screens.reviews import status_text
 from sot_tui.screens.reviews.threads import run_in_daemon_thread
 from sot_tui.screens.widgets.lines import StyledTextSpan
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
-
-    from sot_tui.engine.client import InboxMessage
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.fleet.values.fleet import Fleet
-    from sot_tui.git.status import GitStatus, PredictedConflict
-    from sot_tui.screens.conversation.values import Transcript
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.engine.client import InboxMessage
+lazy from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.git.status import GitStatus, PredictedConflict
+lazy from sot_tui.screens.results.markdown import render_markdown
+lazy from sot_tui.screens.window_state import MachineState
 
 PageRow = tuple[StyledTextSpan, ...]
 """One row on the screen. A span's `part` may name several styles, separated by spaces."""
@@ -343,8 +336,6 @@ def _lay_out_part(part: PagePart, width: int) -> tuple[PageRow, ...]:
 
 def _render_text(part: PagePart, cells: int) -> list[PageRow]:
     if part.is_markdown:
-        from sot_tui.screens.results.markdown import render_markdown  # noqa: PLC0415  (too slow to import at startup)
-
         rows = render_markdown(part.text, cells)
         if rows:  # a very long answer is left as it is
             return rows

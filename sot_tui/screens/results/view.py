@@ -1,19 +1,13 @@
 """Shows the start of a task's page in the pane beside the list."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from textual import work
 from textual.content import Content
 
 from sot_tui.screens import show
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.results.page import PageRow, TaskPage, lay_out_page_for_screen
-
-if TYPE_CHECKING:
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.fleet.overview import AgentListEntry
+lazy from sot_tui.screens.window_state import MachineState
 
 _STYLES = {
     "dim": "$faint",

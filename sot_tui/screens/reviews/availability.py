@@ -1,20 +1,13 @@
 """Decides which of the review's actions are possible now, which of them get a key hint, and how hints are labelled."""
 
-from __future__ import annotations
+from collections.abc import Callable
 
-from typing import TYPE_CHECKING
-
-from sot_tui.screens.actions import KeyContext, key_label_for
+from sot_tui.screens.actions import KeyContext, UserAction, key_label_for
 from sot_tui.screens.list import accepted
 from sot_tui.screens.prompts.recipients import explain_why_cannot_write_to
 from sot_tui.screens.reviews.review_pass import ReviewPass, Verdict
 from sot_tui.screens.reviews.status_text import label_merge_key
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.screens.actions import UserAction
-    from sot_tui.screens.reviews.open_task import OpenTask, ReviewSurface
+lazy from sot_tui.screens.reviews.open_task import OpenTask, ReviewSurface
 
 _NEEDS_DIFF = frozenset({"comment", "range", "fold", "mark", "open_editor", "search", "next_change", "previous_change"})
 _NEEDS_FOLDER = frozenset({"next_view", "reload", "review", "shell"})

@@ -1,17 +1,14 @@
 """Prepares lines of code for the diff view: makes them safe to show, and finds the syntax style of each character."""
 
-from __future__ import annotations
-
 import os
 import re
+from collections.abc import Sequence
 from functools import lru_cache
-from typing import TYPE_CHECKING
+
+lazy from pygments.lexers import find_lexer_class_for_filename
 
 from sot_tui.git import diff
 from sot_tui.screens import show
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
 
 _MAX_LINE_CHARS = 4000
 _MAX_HIGHLIGHT_CHARS = 400
@@ -53,8 +50,6 @@ def _prepare_line_for_lexer(line: str) -> str:
 
 def highlight_syntax(path: str, lines: Sequence[str]) -> list[list[str]]:
     """Return the syntax style of each character in each line, or no styles if the language is unknown."""
-    from pygments.lexers import find_lexer_class_for_filename  # noqa: PLC0415  (slow to import, and not needed until a diff is shown)
-
     lexer_class = find_lexer_class_for_filename(os.path.basename(path))
     text = "\n".join(map(_prepare_line_for_lexer, lines))
     styles: list[list[str]] = [[]]

@@ -3,9 +3,7 @@
 The editor's text field is drawn over blank rows that the diff view reserves for it.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Callable
 
 from sot_tui.base.plurals import pluralize
 from sot_tui.git.reviews.comments import create_empty_comment, format_comments, format_location
@@ -15,15 +13,11 @@ from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import ActionGroup, BaseScreen, in_worker
 from sot_tui.screens.dialogs.confirm import ConfirmDialog, Dangerous
 from sot_tui.screens.reviews.findings import FindingTriage
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.screens.reviews.comments import ReviewComments
-    from sot_tui.screens.reviews.diff_view import DiffView
-    from sot_tui.screens.reviews.file_list import ChangedFileList
-    from sot_tui.screens.text_box.box import TextBox
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.screens.reviews.comments import ReviewComments
+lazy from sot_tui.screens.reviews.diff_view import DiffView
+lazy from sot_tui.screens.reviews.file_list import ChangedFileList
+lazy from sot_tui.screens.text_box.box import TextBox
+lazy from sot_tui.screens.window_state import MachineState
 
 _MAX_EDITOR_ROWS = 8
 

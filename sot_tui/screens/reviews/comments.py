@@ -1,28 +1,29 @@
 """Review comments: saved as they are typed, sent together as one prompt or message, then tracked for delivery."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Iterable
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.plurals import pluralize
 from sot_tui.base.text import short_hash
-from sot_tui.engine.client import HEAD_CHARS, MarkChangesReviewed, MarkFileViewed, ReadInbox, SaveReviewComment
+from sot_tui.engine.client import (
+    HEAD_CHARS,
+    Command,
+    CommandOutcome,
+    MarkChangesReviewed,
+    MarkFileViewed,
+    ReadInbox,
+    SaveReviewComment,
+)
 from sot_tui.git.reviews.comments import format_comments, move_comment
 from sot_tui.screens.mail import fate
 from sot_tui.screens.prompts.sending import describe_successful_send, send_to_agent
 from sot_tui.screens.reviews.threads import run_in_daemon_thread
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from sot_tui.engine.client import Command, CommandOutcome
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.git.reviews.values import ReviewComment, ReviewedVersion
-    from sot_tui.screens.reviews.loading import DiffLoader, LoadedDiff
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.fleet.overview import AgentListEntry
+lazy from sot_tui.git.reviews.values import ReviewComment, ReviewedVersion
+lazy from sot_tui.screens.reviews.loading import DiffLoader, LoadedDiff
+lazy from sot_tui.screens.window_state import MachineState
 
 _PROMPT_PREFIX = "prompt:"
 """Prefix of a prompt id in `ReviewComment.sent`. Without this prefix, the field holds the digest of a message."""

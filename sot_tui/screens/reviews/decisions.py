@@ -1,15 +1,14 @@
 """The review's keys that decide about a task. Each decision opens the next task of the round."""
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from time import monotonic
-from typing import TYPE_CHECKING
+lazy import asyncio
 
 from sot_tui.engine.client import CommandOutcome, ReadCheckOutput
 from sot_tui.fleet.checks.wording import needs_a_look
 from sot_tui.fleet.lifecycle.phases import Cause, Phase, Step
 from sot_tui.fleet.merges import find_unresolved_merge
-from sot_tui.fleet.overview import quote_title
+from sot_tui.fleet.overview import AgentListEntry, quote_title
 from sot_tui.fleet.queries import predecessors
 from sot_tui.fleet.values.states import State
 from sot_tui.screens.actions import KeyContext, key_label_for
@@ -29,14 +28,8 @@ from sot_tui.screens.prompts.recipients import explain_why_cannot_write_to, get_
 from sot_tui.screens.prompts.sending import wait_until_queued
 from sot_tui.screens.pulls.feedback_dialog import PullRequestFeedbackDialog
 from sot_tui.screens.reviews.review_pass import ReviewPass, Verdict
-
-if TYPE_CHECKING:
-    import asyncio
-    from collections.abc import Callable
-
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.git.status import GitStatus
-    from sot_tui.screens.results.page import TaskPage
+lazy from sot_tui.git.status import GitStatus
+lazy from sot_tui.screens.results.page import TaskPage
 
 _ON_PLANNED = {"accept_task": "run_again", "reply": "open", "end": "end"}
 """The list's action that each decision stands for, on a task that could not start."""

@@ -4,15 +4,17 @@ Long lines wrap, and only visible rows are painted. Syntax highlighting is compu
 whole file, because a diff hunk may start in the middle of a string.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
+from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from itertools import chain, groupby, islice, repeat
-from typing import TYPE_CHECKING, ClassVar, NamedTuple
+from typing import ClassVar, NamedTuple
+lazy import re
 
 from rich.cells import chop_cells
 from textual import work
+lazy from rich.style import Style
+lazy from textual.strip import Strip
 
 from sot_tui.base.errors import SotError
 from sot_tui.base.plurals import pluralize
@@ -22,18 +24,10 @@ from sot_tui.screens import show
 from sot_tui.screens.reviews.code_text import REVEALED_CHARACTER, TOKEN_STYLES, highlight_syntax, sanitize_and_truncate
 from sot_tui.screens.reviews.threads import run_in_daemon_thread
 from sot_tui.screens.widgets.lines import LineList, LineNumberKeys, StyledTextSpan
-
-if TYPE_CHECKING:
-    import re
-    from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
-
-    from rich.style import Style
-    from textual.strip import Strip
-
-    from sot_tui.git.checks.check import Hunk
-    from sot_tui.git.reviews.values import ReviewComment
-    from sot_tui.git.status import ChangedFile
-    from sot_tui.screens.results.page import PageRow
+lazy from sot_tui.git.checks.check import Hunk
+lazy from sot_tui.git.reviews.values import ReviewComment
+lazy from sot_tui.git.status import ChangedFile
+lazy from sot_tui.screens.results.page import PageRow
 
 _HIGHLIGHT_BATCH = 600
 """The number of lines that are highlighted at a time."""

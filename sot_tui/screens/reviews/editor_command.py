@@ -1,20 +1,15 @@
 """Opens a changed file in the user's editor or diff viewer. File names never reach a shell."""
 
-from __future__ import annotations
-
 import os
 import re
 import shlex
-from typing import TYPE_CHECKING
 
 from sot_tui.git.reviews.values import DiffRange
 from sot_tui.screens.mail.editor import split_editor_command, suspend_dashboard_and_run_program
 from sot_tui.screens.reviews.threads import run_in_daemon_thread
-
-if TYPE_CHECKING:
-    from sot_tui.screens.reviews.diff_view import DiffView
-    from sot_tui.screens.reviews.loading import LoadedDiff
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.screens.reviews.diff_view import DiffView
+lazy from sot_tui.screens.reviews.loading import LoadedDiff
+lazy from sot_tui.screens.window_state import MachineState
 
 _PLACEHOLDER = re.compile(r"\{(file|line|base|folder)\}")
 """A placeholder in the editor command, such as `{file}`."""

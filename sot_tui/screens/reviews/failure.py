@@ -1,19 +1,12 @@
 """The end of a failed check's output, for the task's page. The user reads it before sending the failure back."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from sot_tui.engine.client import CheckOutput, ReadCheckOutput
-from sot_tui.git.checks.check import CheckState
+from sot_tui.git.checks.check import CheckState, WorkCheck
 from sot_tui.screens import show
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.results.page import PagePart
-
-if TYPE_CHECKING:
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.git.checks.check import WorkCheck
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.fleet.overview import AgentListEntry
+lazy from sot_tui.screens.window_state import MachineState
 
 _SHOWN_LINES = 20
 

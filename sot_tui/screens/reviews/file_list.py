@@ -1,21 +1,15 @@
 """The sidebar of the changes screen: changed files grouped by folder, followed by the review comments."""
 
-from __future__ import annotations
-
 import os
+from collections.abc import Container
 from itertools import groupby
-from typing import TYPE_CHECKING
 
 from sot_tui.git import diff
 from sot_tui.screens import show
 from sot_tui.screens.reviews.status_text import format_line_counts_or_git_status
 from sot_tui.screens.widgets.lines import LineList, StyledTextSpan
-
-if TYPE_CHECKING:
-    from collections.abc import Container
-
-    from sot_tui.git.reviews.values import FileDiff
-    from sot_tui.screens.reviews.comments import ReviewComments
+lazy from sot_tui.git.reviews.values import FileDiff
+lazy from sot_tui.screens.reviews.comments import ReviewComments
 
 
 def _build_file_rows(files: tuple[FileDiff, ...], viewed: Container[str]) -> dict[str, list[StyledTextSpan]]:

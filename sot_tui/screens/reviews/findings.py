@@ -1,21 +1,15 @@
 """Takes the user through a reviewer's findings. One can be kept or edited only after all of it was on the screen."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Callable
 
 from sot_tui.base.plurals import pluralize
 from sot_tui.screens.actions import KeyContext, format_shortest_key
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.agents.sessions.session import Session
-    from sot_tui.fleet.status.reviews import AgentReview
-    from sot_tui.git.reviews.values import ReviewComment
-    from sot_tui.git.status import GitStatus
-    from sot_tui.screens.reviews.comments import ReviewComments
-    from sot_tui.screens.reviews.diff_view import DiffView
+lazy from sot_tui.agents.sessions.session import Session
+lazy from sot_tui.fleet.status.reviews import AgentReview
+lazy from sot_tui.git.reviews.values import ReviewComment
+lazy from sot_tui.git.status import GitStatus
+lazy from sot_tui.screens.reviews.comments import ReviewComments
+lazy from sot_tui.screens.reviews.diff_view import DiffView
 
 
 class FindingTriage:

@@ -1,18 +1,12 @@
 """Which files and lines of a diff are folded, and where the cursor goes when that or the diff changes."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Sequence
 
 from sot_tui.git import diff
 from sot_tui.screens.reviews.diff_view import HEADER_ROW, DiffView
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from sot_tui.git.reviews.values import FileDiff
-    from sot_tui.screens.reviews.comments import ReviewComments
-    from sot_tui.screens.reviews.loading import DiffLoader, LoadedDiff
+lazy from sot_tui.git.reviews.values import FileDiff
+lazy from sot_tui.screens.reviews.comments import ReviewComments
+lazy from sot_tui.screens.reviews.loading import DiffLoader, LoadedDiff
 
 _OTHER_ROWS = 8
 """The rows of the window that the view may lose to bars and notes. It has no size of its own yet when it opens."""

@@ -1,8 +1,6 @@
 """The lines above the page: the task's title and state, the round's progress, and notes about the diff."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Collection
 
 from textual.content import Content
 
@@ -15,13 +13,9 @@ from sot_tui.screens import show
 from sot_tui.screens.list.accepted import is_accepted
 from sot_tui.screens.list.entry_text import format_notes, format_word, join_word_and_notes
 from sot_tui.screens.list.titles import name_projects
-
-if TYPE_CHECKING:
-    from collections.abc import Collection
-
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.reviews.loading import DiffLoader, LoadedDiff
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.fleet.overview import AgentListEntry
+lazy from sot_tui.screens.reviews.loading import DiffLoader, LoadedDiff
+lazy from sot_tui.screens.window_state import MachineState
 
 _STATE_STYLES = {"warn": "b $error", "removed": "$state-error", "blocked": "b $state-blocked", "done": "$state-done"}
 

@@ -1,9 +1,7 @@
 """Fetches diffs and file contents from the engine of an agent's machine, and parses them for display."""
 
-from __future__ import annotations
-
 from dataclasses import replace
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from sot_tui.base.errors import UnreadableError
 from sot_tui.engine.client import DiffResult, EngineClient, ReadDiff, ReadFileLinesForDiff
@@ -11,9 +9,7 @@ from sot_tui.git import diff
 from sot_tui.git.reviews.values import DiffRange, ReviewDiff, ReviewedVersion
 from sot_tui.git.status import GitStatus
 from sot_tui.screens.reviews.threads import run_in_daemon_thread
-
-if TYPE_CHECKING:
-    from sot_tui.git.decisions.decisions import Decision
+lazy from sot_tui.git.decisions.decisions import Decision
 
 
 class LoadedDiff(NamedTuple):

@@ -3,16 +3,15 @@
 The search finds text in file names and in the diff, also in folded files.
 """
 
-from __future__ import annotations
-
 import re
 from bisect import bisect_left, bisect_right
-from typing import TYPE_CHECKING
+from collections.abc import Callable
 
 from textual import on
 from textual.containers import Horizontal
 from textual.content import Content
 from textual.widgets import Input
+lazy from textual.app import ComposeResult
 
 from sot_tui.base.errors import UnreadableError
 from sot_tui.git import diff
@@ -21,16 +20,10 @@ from sot_tui.screens import show
 from sot_tui.screens.base_screen import OPENING, ActionGroup, BaseScreen, in_worker
 from sot_tui.screens.reviews.diff_view import HEADER_ROW, DiffView
 from sot_tui.screens.widgets.field import TextField
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from textual.app import ComposeResult
-
-    from sot_tui.screens.reviews.file_list import ChangedFileList
-    from sot_tui.screens.reviews.findings import FindingTriage
-    from sot_tui.screens.reviews.folding import DiffFolding
-    from sot_tui.screens.reviews.loading import DiffLoader
+lazy from sot_tui.screens.reviews.file_list import ChangedFileList
+lazy from sot_tui.screens.reviews.findings import FindingTriage
+lazy from sot_tui.screens.reviews.folding import DiffFolding
+lazy from sot_tui.screens.reviews.loading import DiffLoader
 
 
 class DiffNavigation(ActionGroup):

@@ -1,8 +1,7 @@
 """The task that the review shows, with the parts that load it and act on it. The next task gets new ones."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, NamedTuple
+from collections.abc import Callable
+from typing import NamedTuple
 
 from sot_tui.fleet.status.reviews import NO_REVIEW, AgentReview
 from sot_tui.screens.reviews.comment_actions import CommentActions
@@ -12,18 +11,14 @@ from sot_tui.screens.reviews.folding import DiffFolding
 from sot_tui.screens.reviews.loading import DiffLoader
 from sot_tui.screens.reviews.navigation import DiffNavigation, DiffSearchBar
 from sot_tui.screens.reviews.reloading import DiffReloader
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.git.status import GitStatus
-    from sot_tui.screens.base_screen import BaseScreen
-    from sot_tui.screens.reviews.diff_view import DiffView
-    from sot_tui.screens.reviews.file_list import ChangedFileList
-    from sot_tui.screens.reviews.read_ahead import TaskReading
-    from sot_tui.screens.reviews.review_pass import ReviewPass
-    from sot_tui.screens.text_box.box import TextBox
+lazy from sot_tui.fleet.overview import AgentListEntry
+lazy from sot_tui.git.status import GitStatus
+lazy from sot_tui.screens.base_screen import BaseScreen
+lazy from sot_tui.screens.reviews.diff_view import DiffView
+lazy from sot_tui.screens.reviews.file_list import ChangedFileList
+lazy from sot_tui.screens.reviews.read_ahead import TaskReading
+lazy from sot_tui.screens.reviews.review_pass import ReviewPass
+lazy from sot_tui.screens.text_box.box import TextBox
 
 
 class ReviewSurface(NamedTuple):

@@ -1,10 +1,7 @@
 """Reads a task's page, comments and first diff. The next task's are read ahead, so that it opens at once."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import UnreadableError
 from sot_tui.engine.client import LoadReview
@@ -12,11 +9,9 @@ from sot_tui.screens.results.page import TaskPage
 from sot_tui.screens.reviews.failure import FailureOutput
 from sot_tui.screens.reviews.loading import DiffLoader, LoadedDiff
 from sot_tui.screens.reviews.status_text import find_git_status
-
-if TYPE_CHECKING:
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.git.reviews.values import DiffRange, ReviewedVersion
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.fleet.overview import AgentListEntry
+lazy from sot_tui.git.reviews.values import DiffRange, ReviewedVersion
+lazy from sot_tui.screens.window_state import MachineState
 
 
 class TaskReading:

@@ -4,10 +4,7 @@ A diff is marked as seen only if the user opened or reloaded it, not after an au
 while the user writes a comment or selects a range.
 """
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import UnreadableError
 from sot_tui.engine.client import LoadReview
@@ -17,11 +14,9 @@ from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import OPENING, ActionGroup, BaseScreen, in_worker
 from sot_tui.screens.reviews.comments import move_comments_with_their_lines
 from sot_tui.screens.reviews.loading import DiffLoader, LoadedDiff, make_empty_diff_with_note
-
-if TYPE_CHECKING:
-    from sot_tui.screens.reviews.comment_actions import CommentActions
-    from sot_tui.screens.reviews.folding import DiffFolding
-    from sot_tui.screens.reviews.read_ahead import TaskReading
+lazy from sot_tui.screens.reviews.comment_actions import CommentActions
+lazy from sot_tui.screens.reviews.folding import DiffFolding
+lazy from sot_tui.screens.reviews.read_ahead import TaskReading
 
 
 class DiffReloader(ActionGroup):

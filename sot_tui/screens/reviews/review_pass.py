@@ -4,27 +4,21 @@ It keeps no list of its own, but asks for the phases each time. So a task that f
 joins it.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable, Iterable, Iterator
 from enum import Enum
 from functools import partial
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from sot_tui.base.plurals import pluralize
-from sot_tui.fleet.lifecycle.phases import Phase
+from sot_tui.fleet.lifecycle.phases import Phase, TaskStatus
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.list import accepted
 from sot_tui.screens.results.page import PagePart
 from sot_tui.screens.reviews.status_text import find_git_status
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Iterator
-
-    from sot_tui.fleet.lifecycle.phases import TaskStatus
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.reviews.read_ahead import TaskReading
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.fleet.overview import AgentListEntry
+lazy from sot_tui.screens.reviews.read_ahead import TaskReading
+lazy from sot_tui.screens.window_state import MachineState
 
 
 class Verdict(Enum):

@@ -1,19 +1,13 @@
 """Asks the user which agent should review some work, or whether to cancel its review."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from sot_tui.agents import catalog
 from sot_tui.agents.reviewers import NO_REVIEWER, rank_reviewers
 from sot_tui.engine.client import CancelReview, ListFolders, RequestReview
 from sot_tui.fleet.status.reviews import AFTER_CHECK, NO_REVIEW
 from sot_tui.screens.dialogs.confirm import ChoiceDialog, ConfirmDialog
-
-if TYPE_CHECKING:
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.base_screen import BaseScreen
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.fleet.overview import AgentListEntry
+lazy from sot_tui.screens.base_screen import BaseScreen
+lazy from sot_tui.screens.window_state import MachineState
 
 
 async def request_or_cancel_review(screen: BaseScreen[None], machine: MachineState, line: AgentListEntry) -> None:

@@ -1,18 +1,18 @@
 """The screen for reviewing one agent's work: its files on the left, and its page and diff on the right."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 from time import monotonic
-from typing import TYPE_CHECKING
 
 from textual import on, work
 from textual.containers import Vertical
 from textual.content import Content
 from textual.widgets import TextArea
 from textual.worker import get_current_worker
+lazy from textual.app import ComposeResult
+lazy from textual.events import ScreenResume
 
 from sot_tui.base.plurals import pluralize
 from sot_tui.engine.client import PromptTarget
@@ -21,7 +21,7 @@ from sot_tui.fleet.status.reviews import DONE
 from sot_tui.git import diff
 from sot_tui.git.reviews.values import DiffRange
 from sot_tui.screens import show
-from sot_tui.screens.actions import KeyContext, key_label_for
+from sot_tui.screens.actions import KeyContext, UserAction, key_label_for
 from sot_tui.screens.base_screen import MEDIUM_FROM, OPENING, WIDE_FROM, BaseScreen
 from sot_tui.screens.list import accepted
 from sot_tui.screens.merges.opening import open_merge_dialog
@@ -38,17 +38,9 @@ from sot_tui.screens.text_box.attaching import Destination
 from sot_tui.screens.text_box.box import TextBox
 from sot_tui.screens.widgets.lines import LineList
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine, StuckLockBanner
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from textual.app import ComposeResult
-    from textual.events import ScreenResume
-
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.actions import UserAction
-    from sot_tui.screens.reviews.review_pass import ReviewPass
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.fleet.overview import AgentListEntry
+lazy from sot_tui.screens.reviews.review_pass import ReviewPass
+lazy from sot_tui.screens.window_state import MachineState
 
 _PAGE_MARGIN_CELLS = 3
 _WIDE_SIDEBAR_CELLS = 32

@@ -1,8 +1,6 @@
 """Formats an agent's git status and predicted conflicts for the list, the pane and the details dialog. No I/O."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Sequence
 
 from textual.content import Content
 
@@ -13,14 +11,10 @@ from sot_tui.git import summary
 from sot_tui.git.pulls import status_text as pull_request_text
 from sot_tui.screens import show
 from sot_tui.screens.widgets.lines import StyledTextSpan
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.fleet.values.fleet import Fleet
-    from sot_tui.git.status import ChangedFile, GitStatus, PredictedConflict
-    from sot_tui.screens.window_state import DashboardState
+lazy from sot_tui.fleet.overview import AgentListEntry
+lazy from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.git.status import ChangedFile, GitStatus, PredictedConflict
+lazy from sot_tui.screens.window_state import DashboardState
 
 _PANEL_FILES = 4
 

@@ -1,14 +1,9 @@
 """Runs the review's slow parsing and rendering beside the screen's event loop."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
+from collections.abc import Callable
 from concurrent.futures import Future
-from typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 
 async def run_in_daemon_thread[T](function: Callable[..., T], *args: object) -> T:

@@ -1,30 +1,22 @@
 """The diff of what has arrived from a server, in the review's widgets. It can only be read."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from textual import on, work
 from textual.containers import Vertical
+lazy from textual.app import ComposeResult
 
 from sot_tui.base.errors import UnreadableError
 from sot_tui.engine.client import ReadFileLinesForDiff
 from sot_tui.git import diff
 from sot_tui.screens import actions, show
-from sot_tui.screens.actions import KeyContext
+from sot_tui.screens.actions import KeyContext, UserAction
 from sot_tui.screens.base_screen import OPENING, WIDE_FROM, BaseScreen
 from sot_tui.screens.reviews.diff_view import HEADER_ROW, DiffView
 from sot_tui.screens.reviews.file_list import ChangedFileList
 from sot_tui.screens.reviews.navigation import DiffSearchBar
 from sot_tui.screens.widgets.lines import LineList
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine
-
-if TYPE_CHECKING:
-    from textual.app import ComposeResult
-
-    from sot_tui.screens.actions import UserAction
-    from sot_tui.screens.window_state import MachineState
-    from sot_tui.servers.arrival_values import Arrival
+lazy from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.servers.arrival_values import Arrival
 
 _ACTIONS = frozenset({"back", "fold", "next_change", "previous_change", "search", "to_diff", "to_files"})
 _SIDEBAR_CELLS = 32

@@ -1,21 +1,20 @@
 """Shows what has arrived from a server, as this machine has computed it, and lands it on the branch here."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Sequence
 
 from textual import on, work
 from textual.containers import Horizontal, Vertical, VerticalScroll
 from textual.content import Content
 from textual.events import Key
 from textual.widgets import Button
+lazy from textual.app import ComposeResult
 
 from sot_tui.base.errors import UnreadableError
 from sot_tui.engine.client import CommandOutcome, FetchOffer, LandOffer
 from sot_tui.fleet.roster import get_roster
 from sot_tui.git.untrusted.values import Remedy
 from sot_tui.screens import actions, show
-from sot_tui.screens.actions import KeyContext, key_label_for
+from sot_tui.screens.actions import KeyContext, UserAction, key_label_for
 from sot_tui.screens.base_screen import OPENING
 from sot_tui.screens.dialogs.yes_no import ConfirmationButton, YesNoDialog
 from sot_tui.screens.merges import follow_up
@@ -24,16 +23,9 @@ from sot_tui.screens.reviews.threads import run_in_daemon_thread
 from sot_tui.screens.servers.arrived_diff import ArrivedDiffView, parse_arrived_diff
 from sot_tui.screens.servers.sending import find_sent_project
 from sot_tui.screens.widgets.status_lines import GAP, KeyHintLine, format_key_hint
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from textual.app import ComposeResult
-
-    from sot_tui.git.merges.pending.offers import Offer
-    from sot_tui.screens.actions import UserAction
-    from sot_tui.screens.window_state import MachineState
-    from sot_tui.servers.arrival_values import Arrival
+lazy from sot_tui.git.merges.pending.offers import Offer
+lazy from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.servers.arrival_values import Arrival
 
 _LABEL_CELLS = 9
 _SCROLLBAR_CELLS = 2

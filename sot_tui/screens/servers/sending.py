@@ -3,10 +3,9 @@
 Call the functions in a worker. They talk to this machine's engine, and raise RefusedError with a sentence to show.
 """
 
-from __future__ import annotations
-
 import os
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable
+from typing import Any
 
 from textual import on
 from textual.widgets import Input
@@ -16,14 +15,9 @@ from sot_tui.engine.client import FindSentProject, ProposeCopy, SendBranches, Se
 from sot_tui.screens import show
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.widgets.field import TextField
-from sot_tui.servers.values import Secrets
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.screens.base_screen import BaseScreen
-    from sot_tui.screens.window_state import MachineState
-    from sot_tui.servers.values import CopyProposal
+from sot_tui.servers.values import CopyProposal, Secrets
+lazy from sot_tui.screens.base_screen import BaseScreen
+lazy from sot_tui.screens.window_state import MachineState
 
 
 class _NewCopyDialog(ConfirmDialog):

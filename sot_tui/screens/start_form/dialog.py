@@ -4,23 +4,21 @@ The task becomes the agent's first prompt. An error is shown in the form, and th
 form's values are kept as a draft until it starts. Until the user chooses a location, it follows the folder.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from textual import on, work
 from textual.containers import Horizontal, Vertical
 from textual.content import Content
 from textual.events import Click, Key
 from textual.widgets import Button, Input, TextArea
+lazy from textual.app import ComposeResult
 
 from sot_tui.base.paths import WORKTREE_BRANCH_PREFIX
 from sot_tui.base.text import sanitize_lines
 from sot_tui.engine.client import CreateRow, PromptTarget
 from sot_tui.fleet.planned.values import PROMPT_CHARS
 from sot_tui.screens import show
-from sot_tui.screens.actions import KeyContext
+from sot_tui.screens.actions import KeyContext, UserAction
 from sot_tui.screens.base_screen import OPENING, Dialog
 from sot_tui.screens.internals.widgets import paste_text
 from sot_tui.screens.start_form.draft import StartFormDraft
@@ -32,12 +30,7 @@ from sot_tui.screens.text_box.attaching import Destination
 from sot_tui.screens.text_box.prompt_field import PromptField
 from sot_tui.screens.widgets.lines import LineList
 from sot_tui.screens.widgets.status_lines import KeyHintLine
-
-if TYPE_CHECKING:
-    from textual.app import ComposeResult
-
-    from sot_tui.screens.actions import UserAction
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.screens.window_state import MachineState
 
 _LIST_CHARS = 5 * PROMPT_CHARS
 _TASK_BOX_ACTIONS = frozenset({"new_line", "open_editor", "paste_image"})

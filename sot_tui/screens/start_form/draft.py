@@ -4,18 +4,13 @@ The draft's text is the task, an empty line, and `name = value` for each other f
 also what the user sees in the list of drafts.
 """
 
-from __future__ import annotations
-
 import json
-from typing import TYPE_CHECKING
 
 from sot_tui.base import json_values
 from sot_tui.screens.mail.drafts import FIELD_PREFIX, Draft
 from sot_tui.screens.start_form.form import StartAgentForm
 from sot_tui.screens.text_box.field_draft import FieldDraft
-
-if TYPE_CHECKING:
-    from sot_tui.screens.window_state import DashboardState
+lazy from sot_tui.screens.window_state import DashboardState
 
 _SLOT = f"{FIELD_PREFIX}start"
 _STORED_FIELDS = (

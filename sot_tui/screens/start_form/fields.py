@@ -4,13 +4,12 @@ Each step is hidden until the user asks for it, or one of its fields has an erro
 out.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Iterator, Mapping
 
 from textual.containers import Horizontal, Vertical
 from textual.content import Content
 from textual.widgets import Input
+lazy from textual.widget import Widget
 
 from sot_tui.agents import catalog
 from sot_tui.agents.permission_modes import SANDBOX
@@ -27,14 +26,8 @@ from sot_tui.screens.start_form.suggestions import LIST_OF_FIELD, StartFormSugge
 from sot_tui.screens.widgets.field import TextField, build_form_row
 from sot_tui.screens.widgets.lines import LineList
 from sot_tui.screens.widgets.radio_choice import RadioGroup, RadioOption
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Mapping
-
-    from textual.widget import Widget
-
-    from sot_tui.screens.base_screen import Dialog
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.screens.base_screen import Dialog
+lazy from sot_tui.screens.window_state import MachineState
 
 AGENTS = (
     *(RadioOption(table.key, table.name) for table in (*catalog.PROTOCOL_AGENTS, catalog.SHELL)),

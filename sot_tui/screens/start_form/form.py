@@ -1,12 +1,11 @@
 """The values of the "Start an agent" form, their validation, and user-facing messages for the engine's errors."""
 
-from __future__ import annotations
-
 import os
 import shlex
+from collections.abc import Collection, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field as dataclass_field
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from textual.content import Content
 
@@ -22,11 +21,7 @@ from sot_tui.fleet.planned.agents import has_new_mode_argument
 from sot_tui.fleet.planned.task_list import is_clearly_list, parse_list_path
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Mapping
-
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 HERE = "here"
 WORKTREE = "worktree"

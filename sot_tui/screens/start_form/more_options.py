@@ -1,17 +1,11 @@
 """The start form's "More options" line, which stands for the fields that few starts need."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Callable
 
 from textual.content import Content
+lazy from textual.events import Key
 
 from sot_tui.screens import show
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from textual.events import Key
 
 
 class MoreOptionsLine(show.SanitizedTextWidget, can_focus=True):

@@ -1,10 +1,8 @@
 """Carries out a submitted "Start an agent" form. This goes on if the form is closed meanwhile."""
 
-from __future__ import annotations
-
 import os
+from collections.abc import Callable, Collection
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import RefusedError, UsageError
 from sot_tui.engine.client import REPLY_LOST, CreateRow, ListFolders, PlanTasks, StartRowResult
@@ -25,13 +23,9 @@ from sot_tui.screens.start_form.form import (
     explain_start_failure,
 )
 from sot_tui.screens.text_box.recall import remember_prompt
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Collection
-
-    from sot_tui.screens.base_screen import Dialog
-    from sot_tui.screens.start_form.suggestions import StartFormSuggestions
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.screens.base_screen import Dialog
+lazy from sot_tui.screens.start_form.suggestions import StartFormSuggestions
+lazy from sot_tui.screens.window_state import MachineState
 
 _MAX_TRIES = 20
 

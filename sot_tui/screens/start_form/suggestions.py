@@ -3,14 +3,13 @@
 The chosen machine's engine completes folder names. Until the user types one, recent projects are suggested.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
 from functools import partial
-from typing import TYPE_CHECKING
 
 from textual.containers import Horizontal
+lazy from textual.worker import Worker, WorkType
 
 from sot_tui.base.paths import WORKTREE_BRANCH_PREFIX, split_worktree_path
 from sot_tui.base.user_input import RemoteEnvironmentVariables
@@ -23,13 +22,7 @@ from sot_tui.screens.start_form.form import REMOTE_HOME, WORKTREE, StartAgentFor
 from sot_tui.screens.widgets.field import TextField
 from sot_tui.screens.widgets.lines import LineList, StyledTextSpan
 from sot_tui.screens.widgets.suggestions import Autocomplete
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Mapping
-
-    from textual.worker import Worker, WorkType
-
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.screens.window_state import MachineState
 
 _MAX_LINES = 6
 _SHORT_WINDOW_MAX_LINES = 3

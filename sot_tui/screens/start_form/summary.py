@@ -1,20 +1,13 @@
 """Puts the start form's values into words, so that no field takes effect while it is out of sight. No I/O."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Iterable
 
 from sot_tui.agents.permission_modes import SANDBOX
 from sot_tui.base.paths import WORKTREE_BRANCH_PREFIX
 from sot_tui.fleet.planned.agents import name_mode
 from sot_tui.fleet.planned.task_list import may_be_list
-from sot_tui.screens.start_form.form import EXAMINED_CHARS, WORKTREE
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from sot_tui.engine.client import FolderSuggestions
-    from sot_tui.screens.start_form.form import StartAgentForm
+from sot_tui.screens.start_form.form import EXAMINED_CHARS, WORKTREE, StartAgentForm
+lazy from sot_tui.engine.client import FolderSuggestions
 
 
 def join_parts(parts: Iterable[str]) -> str:

@@ -8,14 +8,13 @@ A line's width is then taken from its cells, never measured from its text. Termi
 characters, and one wrong width would shift the rest of the line.
 """
 
-from __future__ import annotations
-
 import re
 import unicodedata
+from collections.abc import Callable, Sequence
 from functools import lru_cache, reduce
 from itertools import groupby
 from operator import itemgetter
-from typing import TYPE_CHECKING
+from typing import NamedTuple
 
 from rich.cells import cell_len
 from rich.segment import Segment
@@ -23,21 +22,15 @@ from rich.style import Style
 from textual.color import Color
 from textual.filter import LineFilter
 from textual.strip import Strip
+lazy from rich.console import Console
 
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.screens import letters
 from sot_tui.screens.internals.widgets import get_color_system, set_sgr_codes
 from sot_tui.screens.terminals.spacing_marks import SpreadRow, spread_row
 from sot_tui.wake.cells import NAMED_COLORS, PLAIN
 from sot_tui.wake.passthrough import sanitize_link
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from rich.console import Console
-
-    from sot_tui.engine.client import Cell
-    from sot_tui.screens.terminals.colours import OuterPalette, TerminalPalette
+lazy from sot_tui.engine.client import Cell
+lazy from sot_tui.screens.terminals.colours import OuterPalette, TerminalPalette
 
 _REPLACED = "\ufffd"
 _UNSAFE_CATEGORIES = frozenset({"Cc", "Cf", "Cn", "Cs", "Zl", "Zp"})

@@ -4,11 +4,9 @@ Contrast is measured as the WCAG ratio. An agent may have chosen its colours for
 different themes share its terminal. They are then lightened or darkened until they are readable.
 """
 
-from __future__ import annotations
+from typing import NamedTuple
 
 from textual.color import BLACK, WHITE, Color
-
-from sot_tui.base.light_typing import NamedTuple
 
 MIN_CONTRAST = 4.5
 _MIN_FAINT_CONTRAST = 3.0

@@ -1,17 +1,13 @@
 """The line at the pane's left edge. It changes with each entering and leaving, so it draws without laying out text."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, ClassVar
+from typing import ClassVar
 
 from rich.segment import Segment
 from textual.message import Message
 from textual.strip import Strip
 from textual.widget import Widget
-
-if TYPE_CHECKING:
-    from textual.events import MouseDown, MouseMove
-    from textual.geometry import Region
+lazy from textual.events import MouseDown, MouseMove
+lazy from textual.geometry import Region
 
 
 class PaneDivider(Widget):

@@ -4,19 +4,13 @@ Two or more marked agents have it to themselves. Otherwise the agents that had a
 selected agent and to those that need the user or are working.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Sequence
 
 from sot_tui.fleet.overview import AgentListEntry, AgentListSection
 from sot_tui.fleet.values.states import State
 from sot_tui.screens.conversation.values import transcript_for_agent
 from sot_tui.screens.terminals.grid_layout import MIN_TILES
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.screens.window_state import DashboardState, MachineState
+lazy from sot_tui.screens.window_state import DashboardState, MachineState
 
 _ACTIVE = (AgentListSection.NEEDS, AgentListSection.WORKING)
 

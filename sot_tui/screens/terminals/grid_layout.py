@@ -4,11 +4,9 @@ A tile is large enough for a whole terminal. Only to show two agents, or all the
 that, and they then crop their terminals.
 """
 
-from __future__ import annotations
-
 import math
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.screens.terminals.sizing import MIN_COLUMNS, MIN_ROWS
 
 MIN_TILES = 2

@@ -1,9 +1,7 @@
 """The line above the pane. If it is too long, details that only repeat the list or the agent's name are cut first."""
 
-from __future__ import annotations
-
 import os
-from typing import TYPE_CHECKING
+from collections.abc import Sequence
 
 from textual.content import Content
 
@@ -14,12 +12,8 @@ from sot_tui.fleet.values.states import State
 from sot_tui.git.summary import ALL_COMMITTED
 from sot_tui.screens import show
 from sot_tui.screens.reviews.status_text import find_git_status
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.fleet.overview import AgentListEntry
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 
 def format_pane_header(

@@ -5,8 +5,6 @@ that was pressed, so sequences are parsed again here with xterm's tables. Unknow
 So do the reports of newer protocols, once `keyboard/reports.py` has simplified them.
 """
 
-from __future__ import annotations
-
 import re
 from functools import lru_cache
 

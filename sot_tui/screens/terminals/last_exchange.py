@@ -1,12 +1,11 @@
 """The selected agent's last exchange of messages, which the pane names in one line. Nothing is marked as read."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING
 
 from textual.content import Content
+lazy from textual.widget import Widget
 
 from sot_tui.base.clock import parse_timestamp
 from sot_tui.base.errors import RefusedError
@@ -15,14 +14,8 @@ from sot_tui.screens import actions, show
 from sot_tui.screens.mail.listings import Conversations
 from sot_tui.screens.mail.names import AddressBook
 from sot_tui.screens.mail.threads import ListedThread, find_last_exchange
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from textual.widget import Widget
-
-    from sot_tui.fleet.overview import AgentListEntry, AgentListSnapshot
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.fleet.overview import AgentListEntry, AgentListSnapshot
+lazy from sot_tui.screens.window_state import MachineState
 
 _RELOAD_SECS = 0.5
 """The least time between two loads for one agent while mail keeps changing."""

@@ -1,22 +1,16 @@
 """A widget that shows an agent's live terminal, keeps the last screen when it exits, and reconnects on a restart."""
 
-from __future__ import annotations
-
 import asyncio
 from time import monotonic
-from typing import TYPE_CHECKING
 
 from textual import on, work
 from textual.message import Message
 
-from sot_tui.engine.client import EngineClient, TerminalUnavailable
+from sot_tui.engine.client import EngineClient, TerminalUnavailable, TerminalViewer
 from sot_tui.fleet.terminals import ACTIVE_PHASES
 from sot_tui.screens.terminals.picture import TerminalDisplay
 from sot_tui.screens.terminals.searching import SearchableTerminalDisplay
-
-if TYPE_CHECKING:
-    from sot_tui.engine.client import TerminalViewer
-    from sot_tui.fleet.values.terminals import RowSnapshot
+lazy from sot_tui.fleet.values.terminals import RowSnapshot
 
 RETRY_SECS = 0.3
 RETRY_COUNT = 10

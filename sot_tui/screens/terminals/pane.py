@@ -4,15 +4,15 @@ The pane chooses among the three views and draws the labels around them. `questi
 The divider beside a question turns thick once the whole question has been on the screen.
 """
 
-from __future__ import annotations
-
 from time import monotonic
-from typing import TYPE_CHECKING, ClassVar
+from typing import ClassVar
 
 from textual import on
 from textual.containers import Horizontal
 from textual.content import Content
 from textual.message import Message
+lazy from textual.app import ComposeResult
+lazy from textual.binding import BindingType
 
 from sot_tui.base.plurals import pluralize
 from sot_tui.fleet.values.states import State
@@ -29,16 +29,11 @@ from sot_tui.screens.terminals.question_placement import PaneState, QuestionPlac
 from sot_tui.screens.terminals.search_line import PaneSearchLine
 from sot_tui.screens.terminals.sizing import TerminalSizer
 from sot_tui.screens.terminals.view import TerminalView
-
-if TYPE_CHECKING:
-    from textual.app import ComposeResult
-    from textual.binding import BindingType
-
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.fleet.values.fleet import Fleet
-    from sot_tui.screens.terminals.last_exchange import LastExchange
-    from sot_tui.screens.window_state import MachineState
-    from sot_tui.wake.terminal import ScreenSnapshot
+lazy from sot_tui.fleet.overview import AgentListEntry
+lazy from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.screens.terminals.last_exchange import LastExchange
+lazy from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.wake.terminal import ScreenSnapshot
 
 _MIN_WIDTH = 20
 """Text is laid out for at least this many cells, even if the pane is narrower or has no size yet."""
@@ -174,8 +169,6 @@ class AgentPane(Horizontal):
         return any(inbox.total for machine in machines for inbox in machine.fleet.mail.values())
 
     def _start_following_mail(self) -> None:
-        from sot_tui.screens.terminals.last_exchange import LastExchange  # noqa: PLC0415  (not in the first frame)
-
         if self._last_exchange is None:
             self._last_exchange = LastExchange(self, self._machine_state, on_loaded=self._redraw_pane)
             self._redraw_pane()

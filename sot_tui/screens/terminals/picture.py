@@ -4,14 +4,14 @@ Only changed rows are repainted. They are found by identity, since snapshots of 
 objects. `viewport.py` decides what a widget shows that is smaller than its terminal.
 """
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING, ClassVar
+from typing import ClassVar
 
 from rich.style import Style
 from textual.message import Message
 from textual.widget import Widget
+lazy from textual.binding import BindingType
+lazy from textual.strip import Strip
 
 from sot_tui.base.errors import SotError
 from sot_tui.screens import actions
@@ -34,13 +34,8 @@ from sot_tui.screens.terminals.viewport import (
 from sot_tui.screens.terminals.window_colours import get_window_palette
 from sot_tui.screens.terminals.wrapped_lines import LinkPart, find_wrapped_links
 from sot_tui.screens.widgets.step_keys import ScrollKeysMixin
-
-if TYPE_CHECKING:
-    from textual.binding import BindingType
-    from textual.strip import Strip
-
-    from sot_tui.engine.client import TerminalSnapshot, TerminalViewer
-    from sot_tui.wake.terminal import ScreenSnapshot
+lazy from sot_tui.engine.client import TerminalSnapshot, TerminalViewer
+lazy from sot_tui.wake.terminal import ScreenSnapshot
 
 TYPED_SECS = 1 / 60
 FOCUSED_SECS = 1 / 20

@@ -1,20 +1,15 @@
 """Pure functions that find a dialog on a terminal's screen, and the rows that it and its options occupy."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Mapping
+from typing import NamedTuple
 
 from rich.cells import cell_len
 
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.engine.client import TerminalDialogContent
 from sot_tui.screens.answers import questions
 from sot_tui.wake.screen_lines import read_screen_lines
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.wake.terminal import ScreenSnapshot
+lazy from sot_tui.wake import choices
+lazy from sot_tui.wake.terminal import ScreenSnapshot
 
 READ_SECS = 0.6
 """Answer keys are ignored for this long after a question appears, since nobody can read it faster."""
@@ -33,8 +28,6 @@ class DetectedTerminalDialog(NamedTuple):
 
 def detect_dialog_on_screen(screen: ScreenSnapshot) -> DetectedTerminalDialog | None:
     """Return the dialog on a terminal's screen. It uses the same detection as the engine does to check an answer."""
-    from sot_tui.wake import choices  # noqa: PLC0415  (not in the first frame)
-
     offer = choices.parse_dialog(screen)
     if offer is None:
         return None

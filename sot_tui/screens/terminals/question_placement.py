@@ -7,36 +7,27 @@ A question is never shown twice. The pane draws a request in place of the agent'
 entered the pane. Any other dialog is shown as the agent drew it, or like a request if it does not fit.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from time import monotonic
-from typing import TYPE_CHECKING
+from typing import NamedTuple
 
 from textual.content import Content
+lazy from textual.widget import Widget
 
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.fleet.values.requests import NON_BLOCKING
 from sot_tui.fleet.values.states import State
 from sot_tui.screens import show
-from sot_tui.screens.answers.questions import question_from_request
+from sot_tui.screens.answers.questions import AgentQuestion, question_from_request
 from sot_tui.screens.answers.rows import render_answer_hints_below_dialog
 from sot_tui.screens.list import wording
-from sot_tui.screens.terminals.question import detect_dialog_on_screen
+from sot_tui.screens.terminals.question import DetectedTerminalDialog, detect_dialog_on_screen
 from sot_tui.screens.terminals.viewport import is_row_blank
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from textual.widget import Widget
-
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.answers.questions import AgentQuestion
-    from sot_tui.screens.answers.view import AgentQuestionView
-    from sot_tui.screens.conversation.view import ConversationView
-    from sot_tui.screens.terminals.question import DetectedTerminalDialog
-    from sot_tui.screens.terminals.view import TerminalView
-    from sot_tui.screens.window_state import MachineState
-    from sot_tui.wake.terminal import ScreenSnapshot
+lazy from sot_tui.fleet.overview import AgentListEntry
+lazy from sot_tui.screens.answers.view import AgentQuestionView
+lazy from sot_tui.screens.conversation.view import ConversationView
+lazy from sot_tui.screens.terminals.view import TerminalView
+lazy from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.wake.terminal import ScreenSnapshot
 
 _GAP_ROWS = 1
 """The blank rows between a conversation and the question below it."""

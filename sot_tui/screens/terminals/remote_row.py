@@ -4,12 +4,10 @@ The screen polls while it is open, and reports when the machine does not answer.
 time, so a slow machine delays nothing but this view.
 """
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING
 
 from textual import work
+lazy from textual.app import ComposeResult
 
 from sot_tui.base.clock import format_age
 from sot_tui.engine.client import ReadRemoteScreen, RemoteAgentScreen
@@ -19,11 +17,7 @@ from sot_tui.screens.base_screen import BaseScreen
 from sot_tui.screens.mail.screen import MessagesScreen
 from sot_tui.screens.widgets.reader import TextViewer
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine, StuckLockBanner
-
-if TYPE_CHECKING:
-    from textual.app import ComposeResult
-
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.screens.window_state import MachineState
 
 POLL_SECS = 2.0
 """The delay between a response and the next request."""

@@ -1,17 +1,12 @@
 """The configurable keys that the dashboard keeps for itself while the user types into a terminal."""
 
-from __future__ import annotations
-
 import re
 import sys
-from typing import TYPE_CHECKING
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.engine.client import KeyPress
 from sot_tui.screens.terminals import key_values
-
-if TYPE_CHECKING:
-    from sot_tui.base.config import Config
+lazy from sot_tui.base.config import Config
 
 DOUBLE_PRESS_SECS = 0.5
 """A leave key pressed again within this time returns to the terminal and is sent to the agent."""

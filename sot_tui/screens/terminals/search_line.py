@@ -4,28 +4,22 @@ A terminal seldom holds all that its agent has said. So a search starts in the t
 if it finds nothing there, or when the user moves up from the first match. The line says what was not searched.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Protocol
+from collections.abc import Callable
+from typing import Protocol
 
 from textual import on, work
 from textual.containers import Horizontal
 from textual.content import Content
 from textual.widgets import Input
+lazy from textual.worker import Worker
 
 from sot_tui.base.errors import SotError
 from sot_tui.screens import show
 from sot_tui.screens.conversation.values import NO_MORE_MATCHES, NOT_FOUND, SEARCHING
 from sot_tui.screens.terminals.search_matches import SearchScope
 from sot_tui.screens.widgets.field import TextField
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from textual.worker import Worker
-
-    from sot_tui.screens.conversation.view import ConversationView
-    from sot_tui.screens.terminals.view import TerminalView
+lazy from sot_tui.screens.conversation.view import ConversationView
+lazy from sot_tui.screens.terminals.view import TerminalView
 
 _MAX_QUERY_CHARS = 200
 _NOTHING_FOUND = {

@@ -1,21 +1,15 @@
 """Finds text in the rows of a terminal, and holds the results of a search. No I/O."""
 
-from __future__ import annotations
-
 import re
 from bisect import bisect_right
+from collections.abc import Iterable, Iterator, Sequence
 from enum import Enum, auto
 from itertools import accumulate
-from typing import TYPE_CHECKING
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.base.text import make_search_pattern
 from sot_tui.screens.terminals.cells import get_row_text_and_character_columns
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Sequence
-
-    from sot_tui.engine.client import Cell
+lazy from sot_tui.engine.client import Cell
 
 
 class SearchScope(Enum):

@@ -1,18 +1,12 @@
 """Searches a terminal's scrollback and screen, and scrolls from match to match."""
 
-from __future__ import annotations
-
+from collections.abc import Iterable, Sequence
 from itertools import count
-from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import SotError
 from sot_tui.screens.terminals.picture import HISTORY_BATCH_ROWS, TerminalDisplay
 from sot_tui.screens.terminals.search_matches import SearchedRow, SearchResults, SearchScope, find_matches
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
-
-    from sot_tui.engine.client import Cell
+lazy from sot_tui.engine.client import Cell
 
 
 def _number_rows(rows: Iterable[Sequence[Cell]], wrapped: Iterable[int], start: int) -> list[SearchedRow]:

@@ -1,12 +1,11 @@
 """Selects a word or a line of a terminal, and reads the text of a selection."""
 
-from __future__ import annotations
+from typing import NamedTuple
 
 from textual import work
 from textual.message import Message
 
 from sot_tui.base.errors import SotError
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.screens.terminals.live import AutoConnectingTerminalView
 from sot_tui.screens.terminals.picture import BEYOND_HISTORY, HISTORY_BATCH_ROWS
 from sot_tui.screens.terminals.viewport import BEYOND_ROW, CellPosition, TerminalRow, get_screen_row, list_history_rows

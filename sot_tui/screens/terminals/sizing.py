@@ -4,21 +4,16 @@ Typing resizes it at once. Watching does so once the place has stayed the same f
 own process agrees (`engine/terminals/capsule/windows.py`).
 """
 
-from __future__ import annotations
-
 import os
 from time import monotonic
-from typing import TYPE_CHECKING
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import NamedTuple
+lazy from textual.timer import Timer
+
 from sot_tui.screens.terminals.typing_session import can_type_to
-
-if TYPE_CHECKING:
-    from textual.timer import Timer
-
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.terminals.view import TerminalView
-    from sot_tui.screens.window_state import DashboardState
+lazy from sot_tui.fleet.overview import AgentListEntry
+lazy from sot_tui.screens.terminals.view import TerminalView
+lazy from sot_tui.screens.window_state import DashboardState
 
 MIN_COLUMNS = 58
 MIN_ROWS = 20

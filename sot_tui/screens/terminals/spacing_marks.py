@@ -5,22 +5,16 @@ the text after it moves right as far as the next gap. A row without enough gaps 
 fit.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
+from collections.abc import Sequence
 from functools import lru_cache
 from itertools import pairwise
 from operator import attrgetter
-from typing import TYPE_CHECKING
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.screens import letters
 from sot_tui.wake.cells import BLANK
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.engine.client import Cell
+lazy from sot_tui.engine.client import Cell
 
 _DATA = attrgetter("data")
 

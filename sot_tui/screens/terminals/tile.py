@@ -1,14 +1,12 @@
 """One tile of the grid: an agent's terminal or conversation, and its question, in a frame with its name."""
 
-from __future__ import annotations
-
 from time import monotonic
-from typing import TYPE_CHECKING
 
 from textual import on
 from textual.containers import Vertical
 from textual.content import Content
 from textual.message import Message
+lazy from textual.events import Click
 
 from sot_tui.base.plurals import pluralize
 from sot_tui.fleet.status.attention import AttentionReason
@@ -22,12 +20,8 @@ from sot_tui.screens.list import wording
 from sot_tui.screens.terminals.question_placement import PaneState, QuestionPlacer, ShownQuestionState
 from sot_tui.screens.terminals.sizing import TerminalSizer
 from sot_tui.screens.terminals.view import TerminalView
-
-if TYPE_CHECKING:
-    from textual.events import Click
-
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.window_state import DashboardState
+lazy from sot_tui.fleet.overview import AgentListEntry
+lazy from sot_tui.screens.window_state import DashboardState
 
 POLL_SECS = 0.5
 """All watched terminals are polled at the same instants, so that the grid is painted once for all of them."""

@@ -4,16 +4,14 @@ A user who switches terminals often types on without looking. If the new one can
 ended or shows a dialog, the keys are *held*: they reach neither the terminal nor the dashboard.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from functools import partial
 from time import monotonic
-from typing import TYPE_CHECKING
+from typing import NamedTuple
 
 from textual.content import Content
 
-from sot_tui.base.light_typing import NamedTuple
-from sot_tui.engine.client import EnterTask, KeyPress
+from sot_tui.engine.client import CommandOutcome, EnterTask, KeyPress
 from sot_tui.fleet.terminals import agent_kind_in_terminal, classify_terminal_program, describe_how_program_ended
 from sot_tui.fleet.values.requests import NON_BLOCKING
 from sot_tui.fleet.values.states import State
@@ -21,16 +19,13 @@ from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.answers import guards
 from sot_tui.screens.terminals import reserved_keys
 from sot_tui.screens.widgets.status_lines import GAP, format_key_hint
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.engine.client import CommandOutcome
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.base_screen import BaseScreen
-    from sot_tui.screens.list.seen import SeenWorkTracker
-    from sot_tui.screens.terminals.view import SlowInput, TerminalView
-    from sot_tui.screens.window_state import DashboardState
+lazy from sot_tui.fleet.overview import AgentListEntry
+lazy from sot_tui.screens.base_screen import BaseScreen
+lazy from sot_tui.screens.list.seen import SeenWorkTracker
+lazy from sot_tui.screens.machines.image_paste import RemoteImagePaste
+lazy from sot_tui.screens.terminals.view import SlowInput, TerminalView
+lazy from sot_tui.screens.window_state import DashboardState
+lazy from sot_tui.wake.dialog import detect_dialog
 
 _ENTER = KeyPress("enter")
 _PASTE_KEY = KeyPress("v", ctrl=True)
@@ -262,8 +257,6 @@ class TypingSession:
         machine = self._dashboard.get_machine(entry)
         if machine is self._dashboard.local:
             return key
-        from sot_tui.screens.machines.image_paste import RemoteImagePaste  # noqa: PLC0415  (not in the first frame)
-
         return RemoteImagePaste(machine, entry.agent, key)
 
     def release_held_keys(self) -> bool:
@@ -296,8 +289,6 @@ class TypingSession:
         return "it asks. Enter twice unlocks" if self._is_mid_sentence else "it asks. Enter unlocks"
 
     def _shows_dialog(self, entry: AgentListEntry, view: TerminalView) -> bool:
-        from sot_tui.wake.dialog import detect_dialog  # noqa: PLC0415  (not in the first frame)
-
         # The screen can show a dialog seconds before the agent's state does.
         if view.current_snapshot and detect_dialog(view.current_snapshot):
             return True

@@ -3,35 +3,26 @@
 Input is sent to the agent in order, as structured values. There is no local echo.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections import deque
+from collections.abc import Callable
 from contextlib import suppress
-from typing import TYPE_CHECKING, Protocol
+from typing import NamedTuple, Protocol
 
-from textual import work
+from textual import events, work
 from textual.geometry import Offset, Region
 from textual.message import Message
 
 from sot_tui.base.errors import SotError
-from sot_tui.base.light_typing import NamedTuple
-from sot_tui.engine.client import EngineClient, KeyPress, MouseInput
+from sot_tui.engine.client import EngineClient, KeyPress, MouseInput, TerminalSnapshot, TerminalViewer
 from sot_tui.screens.internals.app import get_terminal_driver, write_to_terminal
 from sot_tui.screens.internals.widgets import is_paint_pending, paint_now
 from sot_tui.screens.terminals.picture import HISTORY_BATCH_ROWS
 from sot_tui.screens.terminals.selecting import SelectableTerminalView
 from sot_tui.screens.terminals.viewport import CellPosition
 from sot_tui.screens.terminals.wrapped_lines import TerminalPosition
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from textual import events
-
-    from sot_tui.engine.client import TerminalSnapshot, TerminalViewer
-    from sot_tui.wake.terminal import ScreenSnapshot
+lazy from sot_tui.wake.terminal import ScreenSnapshot
 
 _MOUSE_MODES = frozenset({9, 1000, 1001, 1002, 1003})
 _BUTTONS = {1: "left", 2: "middle", 3: "right"}

@@ -4,19 +4,13 @@ A row is shown as its program drew it. A widget that is smaller than its termina
 top of the terminal's screen, so those of the scrollback are negative.
 """
 
-from __future__ import annotations
-
+from collections.abc import Sequence
 from itertools import groupby
-from typing import TYPE_CHECKING
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.wake.cells import Cell
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.engine.client import ScrollbackPage
-    from sot_tui.wake.terminal import ScreenSnapshot
+lazy from sot_tui.engine.client import ScrollbackPage
+lazy from sot_tui.wake.terminal import ScreenSnapshot
 
 CellRow = tuple[Cell, ...]
 BEYOND_ROW = 1 << 16

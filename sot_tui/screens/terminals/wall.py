@@ -4,18 +4,18 @@ Each terminal has the size of its tile. While the grid is open, a tile changes o
 while the user types.
 """
 
-from __future__ import annotations
-
 import math
 from functools import partial
-from typing import TYPE_CHECKING, Protocol
+from typing import Protocol
 
 from textual import on
 from textual.content import Content
+lazy from textual.app import ComposeResult
+lazy from textual.events import Click
 
 from sot_tui.engine.client import CommandOutcome
 from sot_tui.screens import show
-from sot_tui.screens.actions import KeyContext, key_label_for
+from sot_tui.screens.actions import KeyContext, UserAction, key_label_for
 from sot_tui.screens.base_screen import BaseScreen
 from sot_tui.screens.list.answering import QuestionAnswerer
 from sot_tui.screens.list.layout import BAR_ROWS
@@ -23,18 +23,11 @@ from sot_tui.screens.machines.outage import format_no_waiting_agents_text
 from sot_tui.screens.terminals.grid_agents import choose_agents_for_tiles, count_candidates, list_agents_left_out
 from sot_tui.screens.terminals.grid_layout import MAX_TILES, MIN_TILES, GridArea
 from sot_tui.screens.terminals.tile import GridTile
-from sot_tui.screens.terminals.typing_session import TerminalVisit, TypingPlace, can_type_to
+from sot_tui.screens.terminals.typing_session import TerminalVisit, TypingPlace, TypingSession, can_type_to
 from sot_tui.screens.terminals.view import TerminalView
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine, StuckLockBanner
-
-if TYPE_CHECKING:
-    from textual.app import ComposeResult
-    from textual.events import Click
-
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.actions import UserAction
-    from sot_tui.screens.terminals.typing_session import TypingSession
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.fleet.overview import AgentListEntry
+lazy from sot_tui.screens.window_state import MachineState
 
 _MAX_NAMED_AGENTS = 2
 

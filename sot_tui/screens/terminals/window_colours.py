@@ -1,13 +1,13 @@
 """The colours in which this window draws terminals. Each machine's engine is told of them, and tells its agents."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Mapping
 from contextlib import suppress
 from time import monotonic
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from textual.color import Color
+lazy from textual.app import App
 
 from sot_tui.base.errors import SotError
 from sot_tui.engine.client import SetTerminalColours
@@ -15,13 +15,7 @@ from sot_tui.screens import themes
 from sot_tui.screens.internals.app import get_terminal_driver
 from sot_tui.screens.terminals.colours import OuterPalette, TerminalPalette
 from sot_tui.wake.default_colours import DefaultColours
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from textual.app import App
-
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.screens.window_state import MachineState
 
 POLL_SECS = 0.5
 RETRY_SECS = 10.0

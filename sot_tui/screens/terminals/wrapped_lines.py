@@ -3,24 +3,17 @@
 A line that is longer than the terminal is wide goes on in the next row. Rows are numbered as in `viewport.py`.
 """
 
-from __future__ import annotations
-
 import re
 from bisect import bisect_right
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import accumulate
-from typing import TYPE_CHECKING
+from typing import NamedTuple
 from urllib.parse import unquote
 
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.screens.terminals.cells import get_row_text_and_character_columns
 from sot_tui.screens.terminals.viewport import BEYOND_ROW, TerminalRow
 from sot_tui.wake.passthrough import LINK_LIMIT, sanitize_link
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Sequence
-
-    from sot_tui.wake.cells import Cell
+lazy from sot_tui.wake.cells import Cell
 
 RowReader = Callable[[int], TerminalRow]
 """Returns the row with a number. One that does not exist, or has not been fetched, has no cells."""

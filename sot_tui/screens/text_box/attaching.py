@@ -1,7 +1,5 @@
 """Recognises files that are dropped into a text box or a terminal, and uploads attachments to the agent's machine."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shlex

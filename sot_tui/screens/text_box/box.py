@@ -1,16 +1,16 @@
 """The text box, with its keys, completions and recall. `prompt_field.py` adds attachments."""
 
-from __future__ import annotations
-
 import asyncio
 import re
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Sequence
 
 from textual import on, work
 from textual.content import Content
 from textual.geometry import Offset
 from textual.message import Message
 from textual.widgets import TextArea
+lazy from textual.events import Click, Key, MouseEvent
+lazy from textual.widget import Widget
 
 from sot_tui.engine.client import CompleteWord, Completion, Completions
 from sot_tui.screens import actions, show
@@ -18,15 +18,8 @@ from sot_tui.screens.internals.key_parser import get_original_key_press
 from sot_tui.screens.mail import editor
 from sot_tui.screens.text_box import recall
 from sot_tui.screens.text_box.sanitized import SanitizedTextArea
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from textual.events import Click, Key, MouseEvent
-    from textual.widget import Widget
-
-    from sot_tui.screens.text_box.attaching import Destination
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.screens.text_box.attaching import Destination
+lazy from sot_tui.screens.window_state import MachineState
 
 _ROWS = 6
 _MAX_CELLS = 72

@@ -3,17 +3,12 @@
 Never give one to a field that holds a secret.
 """
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING, Self
+from typing import Self
 
 from sot_tui.base.text import short_hash
-from sot_tui.screens.mail.drafts import AUTOSAVE_SECS, FIELD_PREFIX, Draft
-
-if TYPE_CHECKING:
-    from sot_tui.screens.mail.drafts import DraftStore
-    from sot_tui.screens.window_state import MachineState
+from sot_tui.screens.mail.drafts import AUTOSAVE_SECS, FIELD_PREFIX, Draft, DraftStore
+lazy from sot_tui.screens.window_state import MachineState
 
 
 class FieldDraft:

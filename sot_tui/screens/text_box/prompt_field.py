@@ -1,14 +1,12 @@
 """The text box for a prompt or a task, which can also hold attachments and begin with a command."""
 
-from __future__ import annotations
-
 import asyncio
 import os
-from typing import TYPE_CHECKING
 
 from textual import on, work
 from textual.message import Message
 from textual.widgets import TextArea
+lazy from rich.text import Text
 
 from sot_tui.agents.prompts import syntax
 from sot_tui.base.errors import RefusedError
@@ -21,9 +19,6 @@ from sot_tui.screens.text_box.attaching import (
     store_clipboard_image,
 )
 from sot_tui.screens.text_box.box import TextBox
-
-if TYPE_CHECKING:
-    from rich.text import Text
 
 
 class PromptField(TextBox):

@@ -1,7 +1,5 @@
 """The prompts and tasks that the user sent from this machine's dashboards: `tui/recent-prompts.json`."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from contextlib import suppress

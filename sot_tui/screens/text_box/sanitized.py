@@ -1,22 +1,17 @@
 """A text area that is safe to paste into."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Self
+from typing import Self
 
 from textual import on
 from textual.message import Message
 from textual.widgets import TextArea
+lazy from textual.events import Paste
 
 from sot_tui.base.text import sanitize_lines
 from sot_tui.screens.internals.widgets import paste_text, stop_watching_app
 from sot_tui.screens.internals.word_keys import keep_words_whole_in_area
 from sot_tui.screens.letters import is_inside_letter
-
-if TYPE_CHECKING:
-    from textual.events import Paste
-
-    from sot_tui.screens.text_box.field_draft import FieldDraft
+lazy from sot_tui.screens.text_box.field_draft import FieldDraft
 
 PASTE_LIMIT = 100_000
 """Maximum characters per paste. There are better ways to give an agent a whole file."""

@@ -1,14 +1,8 @@
 """Decides whether a dashboard can restart now without disturbing the user or losing anything."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from sot_tui.screens.base_screen import BaseScreen
 from sot_tui.screens.upgrade.place import can_restore_screen, record_place
-
-if TYPE_CHECKING:
-    from sot_tui.screens.app import SotApp
+lazy from sot_tui.screens.app import SotApp
 
 PAUSE_SECS = 5.0
 """How long there must be no input in the list or the grid."""

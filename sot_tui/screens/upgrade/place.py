@@ -1,17 +1,13 @@
 """Where the user is in the dashboard, so that they are there again after a restart."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.prompts.recipients import find_recipient_entry, get_prompt_draft
 from sot_tui.screens.terminals.typing_session import TerminalVisit, can_type_to
-
-if TYPE_CHECKING:
-    from sot_tui.screens.app import SotApp
+lazy from sot_tui.screens.app import SotApp
 
 _LOAD_SECS = 10.0
 """How long a restarted dashboard waits for the agent that was selected. Its machine may be unreachable."""

@@ -4,24 +4,18 @@ Keys are ignored in between, and then until the next pause in typing. Passing th
 the old process, and the rest of a sentence can mean the opposite of the whole.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os
+from collections.abc import Awaitable, Callable
 from time import monotonic
-from typing import TYPE_CHECKING
 
 from sot_tui.base import about, json_values
 from sot_tui.screens.answers import guards
 from sot_tui.screens.internals.app import get_terminal_driver
 from sot_tui.screens.upgrade.pause import is_good_moment
 from sot_tui.screens.upgrade.place import UserPlace, record_place, restore_place
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
-    from sot_tui.screens.app import SotApp
+lazy from sot_tui.screens.app import SotApp
 
 _VARIABLE = "SOT_TUI_PLACE"
 _NOTICE_SECS = 3600.0

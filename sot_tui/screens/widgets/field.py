@@ -1,24 +1,18 @@
 """A single-line text input whose owner can intercept some keys, and a labelled row of a form."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Self
+from collections.abc import Callable
+from typing import Self
 
 from textual import on
 from textual.containers import Horizontal
 from textual.content import Content
 from textual.widgets import Input
+lazy from textual.events import Key, Paste
+lazy from textual.widget import Widget
 
 from sot_tui.screens import letters, show
 from sot_tui.screens.internals.word_keys import keep_words_whole_in_field
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from textual.events import Key, Paste
-    from textual.widget import Widget
-
-    from sot_tui.screens.text_box.field_draft import FieldDraft
+lazy from sot_tui.screens.text_box.field_draft import FieldDraft
 
 
 class TextField(Input):

@@ -4,21 +4,15 @@ It is hidden until opened, and filters as the user types. Enter or an arrow key 
 filter stays visible, so that a filtered list is not mistaken for the full one.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from textual import on
 from textual.containers import Horizontal
 from textual.content import Content
 from textual.message import Message
 from textual.widgets import Input
+lazy from textual.app import ComposeResult
 
 from sot_tui.screens import show
 from sot_tui.screens.widgets.field import TextField
-
-if TYPE_CHECKING:
-    from textual.app import ComposeResult
 
 _ALLOWED_INPUT = r"[^\x00-\x1f\x7f-\x9f\u200b\u200e\u200f\u2028-\u202e\u2066-\u2069\ufeff]*"
 """Allowed input: no terminal control characters and no invisible ones except the joiners that spelling needs."""

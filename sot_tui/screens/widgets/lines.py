@@ -5,12 +5,10 @@ clicks and double clicks post different messages. A double click opens the line 
 line has moved in between.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from itertools import groupby
 from time import monotonic
-from typing import TYPE_CHECKING, ClassVar, overload
+from typing import ClassVar, NamedTuple, overload
 
 from rich.segment import Segment
 from rich.style import Style
@@ -18,15 +16,12 @@ from textual.geometry import Region, Size
 from textual.message import Message
 from textual.scroll_view import ScrollView
 from textual.strip import Strip
+lazy from textual import events
+lazy from textual.binding import BindingType
 
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.screens import actions, show
 from sot_tui.screens.show import cell_width as cells
 from sot_tui.screens.widgets.step_keys import ScrollKeysMixin
-
-if TYPE_CHECKING:
-    from textual import events
-    from textual.binding import BindingType
 
 CLICK_GRACE_SECS = 0.4
 """For this long after lines move, a click may still be aimed at the old line (human reaction time)."""

@@ -1,19 +1,13 @@
 """An inline radio group, operated with the arrow keys or the mouse."""
 
-from __future__ import annotations
-
+from collections.abc import Callable, Iterable, Sequence
 from math import inf
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from textual.content import Content
+lazy from textual.events import Key
 
 from sot_tui.screens import show
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Sequence
-
-    from textual.events import Key
-
 
 _GAP = "   "
 _STEPS = {"left": -1, "right": 1, "space": 1}

@@ -4,24 +4,19 @@ A message can have millions of characters, so it is wrapped in chunks, one per e
 responsive. Quoted lines are dimmed. All text is sanitized through `show`.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, ClassVar
+from collections.abc import Iterator
+from typing import ClassVar
 
 from rich.segment import Segment
 from textual.geometry import Size
 from textual.scroll_view import ScrollView
 from textual.strip import Strip
+lazy from rich.style import Style
+lazy from textual.binding import BindingType
+lazy from textual.selection import Selection
 
 from sot_tui.screens import actions, show
 from sot_tui.screens.widgets.step_keys import ScrollKeysMixin
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from rich.style import Style
-    from textual.binding import BindingType
-    from textual.selection import Selection
 
 CHUNK_CHARS = 8000
 """Characters wrapped per event loop iteration; this takes a few milliseconds."""

@@ -1,11 +1,6 @@
 """Reads what the mouse has selected in a widget that uses Textual's own selection."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from textual.widget import Widget
+lazy from textual.widget import Widget
 
 
 def read_selection(widget: Widget) -> str:

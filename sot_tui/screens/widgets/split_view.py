@@ -1,13 +1,7 @@
 """A container for a list and the text of its selected entry."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from textual.containers import Container
-
-if TYPE_CHECKING:
-    from textual import events
+lazy from textual import events
 
 SPLIT_MIN_WIDTH = 100
 """Minimum width, in columns, for the side-by-side layout."""

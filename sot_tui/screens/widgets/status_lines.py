@@ -1,8 +1,7 @@
 """Status widgets shared by screens: the message line, the key hints and the lock banner."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, NamedTuple
+from collections.abc import Iterable
+from typing import NamedTuple
 
 from textual.content import Content
 from textual.screen import Screen
@@ -10,12 +9,7 @@ from textual.screen import Screen
 from sot_tui.keys.everyday import KEY_LINE_ORDER
 from sot_tui.screens import actions, show
 from sot_tui.screens.widgets.status_message import choose_status_message
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from sot_tui.screens.window_state import MachineState
-
+lazy from sot_tui.screens.window_state import MachineState
 
 LOCK_CLEARED_NOTICE_SECS = 10.0
 """How long the banner shows who cleared a dead process's lock."""

@@ -1,17 +1,11 @@
 """Chooses what the message line says."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from sot_tui.engine.client import CommandOutcome
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.checks.line_text import describe_unchecked_tasks
 from sot_tui.screens.merges.progress_text import format_merge_queue_status
-
-if TYPE_CHECKING:
-    from sot_tui.fleet.values.fleet import Fleet
-    from sot_tui.screens.window_state import DashboardState, MachineState
+lazy from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.screens.window_state import DashboardState, MachineState
 
 MESSAGE_SECS = 8.0
 """How long an outcome stays on the message line: long enough to read twice, but gone before it is stale."""

@@ -1,7 +1,5 @@
 """The arrow and page keys that lists, readers, terminals and conversations share."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:

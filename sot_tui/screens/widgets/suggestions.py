@@ -3,17 +3,12 @@
 The input keeps focus, so the list follows the typing. The owner supplies the suggestions and handles the accepted one.
 """
 
-from __future__ import annotations
+from collections.abc import Callable, Sequence
 
-from typing import TYPE_CHECKING
+lazy from textual.widget import Widget
 
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from textual.widget import Widget
-
-    from sot_tui.screens.widgets.field import TextField
-    from sot_tui.screens.widgets.lines import LineList
+lazy from sot_tui.screens.widgets.field import TextField
+lazy from sot_tui.screens.widgets.lines import LineList
 
 
 class Autocomplete:

@@ -1,15 +1,9 @@
 """A list of checkboxes inside a dialog's form."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from textual.widgets import OptionList
+lazy from textual.events import Key
 
 from sot_tui.screens.base_screen import LINES_BY_LIST_ACTION, Dialog
-
-if TYPE_CHECKING:
-    from textual.events import Key
 
 
 class TickList(OptionList):

@@ -1,10 +1,8 @@
 """The bar at the top of every screen: agents that need the user, unread messages, drafts and plan usage."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
+from collections.abc import Callable, Sequence
 from itertools import takewhile
-from typing import TYPE_CHECKING
 
 from textual.content import Content
 
@@ -22,13 +20,9 @@ from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.machines import outage
 from sot_tui.screens.reviews.status_text import find_git_status, would_merge_only_commit
 from sot_tui.screens.terminals import reserved_keys
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from sot_tui.fleet.values.fleet import Fleet
-    from sot_tui.screens.mail.drafts import Draft
-    from sot_tui.screens.window_state import DashboardState, MachineState
+lazy from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.screens.mail.drafts import Draft
+lazy from sot_tui.screens.window_state import DashboardState, MachineState
 
 _PART_MARGIN = 3
 """The cells that each part takes besides its text: a space on each side, and the gap to the next."""

@@ -5,22 +5,16 @@ module replaces those suggestions with one that works. `chown` is only suggested
 owns.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 
 from sot_tui.agents.catalog import BUILT_IN
 from sot_tui.base import paths
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.client import endpoints
 from sot_tui.notify import settings as notifier
 from sot_tui.setup.doctor.finding import DoctorFinding, FindingLevel, fault, quote_for_shell
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping, Sequence
-
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 _DEPTH = 3
 

@@ -1,19 +1,13 @@
 """Checks the agents that are defined by a file, and says what each can do."""
 
-from __future__ import annotations
-
 import os
 import shutil
+from collections.abc import Mapping
 
 from sot_tui.agents import abilities, catalog, custom_agents
 from sot_tui.agents.installed import find_installed_program
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.setup.doctor.finding import DoctorFinding, ok, warn
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.base.disk import Disk
+lazy from sot_tui.base.disk import Disk
 
 
 def check_agent_files(disk: Disk, environ: Mapping[str, str]) -> list[DoctorFinding]:

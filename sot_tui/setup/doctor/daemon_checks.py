@@ -1,30 +1,32 @@
 """`doctor`'s checks of the daemon, its service file, and its links to other machines."""
 
-from __future__ import annotations
-
 import os
+from collections.abc import Sequence
+from typing import NamedTuple
 
 from sot_tui.base import about, machine_name, paths
 from sot_tui.base.clock import format_age
 from sot_tui.base.errors import SotError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
 from sot_tui.client import client as wire, daemon_lock, endpoints, topology, versions
 from sot_tui.client.endpoints import SshEndpoint
 from sot_tui.client.topology import MachineTopology, NoRouteToMachine
 from sot_tui.comm import mounts
+from sot_tui.comm.mounts import Mount
 from sot_tui.setup import probes, services
-from sot_tui.setup.doctor.finding import DoctorFinding, FindingLevel, fault, name_process, ok, quote_for_shell, warn
+from sot_tui.setup.doctor.finding import (
+    DoctorCheckInputs,
+    DoctorFinding,
+    FindingLevel,
+    fault,
+    name_process,
+    ok,
+    quote_for_shell,
+    warn,
+)
 from sot_tui.setup.services import ServiceFileState as ServiceState
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.client.links import ExpectedHubLinks, LinkStatus
-    from sot_tui.comm.home import CommHome
-    from sot_tui.comm.mounts import Mount
-    from sot_tui.setup.doctor.finding import DoctorCheckInputs
-
+lazy from sot_tui.client.links import ExpectedHubLinks, LinkStatus
+lazy from sot_tui.comm.home import CommHome
 
 _MISSING_SETTING_EFFECTS = {
     "KillMode=process": (FindingLevel.FAULT, "stopping or restarting the background service ends every agent"),

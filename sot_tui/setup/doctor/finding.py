@@ -4,19 +4,16 @@
 features and internal checks that passed.
 """
 
-from __future__ import annotations
-
 import os
 from enum import Enum
+from typing import NamedTuple
+lazy import shlex
 
 from sot_tui.agents.catalog import BUILT_IN
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.plurals import pluralize
 from sot_tui.base.text import sanitize_line
-
-if TYPE_CHECKING:
-    from sot_tui.base.config import Config
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.base.config import Config
+lazy from sot_tui.comm.home import CommHome
 
 JOIN = "sot-tui join"
 DASHBOARD = "sot-tui"
@@ -158,8 +155,6 @@ class PathReadError(NamedTuple):
 
 def quote_for_shell(text: str) -> str:
     """Quote a string as one shell word, escaping any characters that a terminal would interpret."""
-    import shlex  # noqa: PLC0415  (only needed when there is a fix to show)
-
     if text.isprintable() and sanitize_line(text, len(text)) == text:
         return shlex.quote(text)
     escaped = (

@@ -1,7 +1,5 @@
 """Checks that the screens and logs of the running agents are still understood."""
 
-from __future__ import annotations
-
 import os
 
 from sot_tui.base.errors import SotError

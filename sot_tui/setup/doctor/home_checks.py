@@ -1,23 +1,22 @@
 """`doctor`'s checks of the comm home: its agent registry, lock and inboxes."""
 
-from __future__ import annotations
-
 import errno
 import os
 import stat
 import sys
+from collections.abc import Sequence
 
 from sot_tui.base import paths
 from sot_tui.base.clock import format_age, has_timestamp_format
 from sot_tui.base.disk import FOLDER_MODE
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.plurals import pluralize
-from sot_tui.base.process_proof import UNREADABLE_FIELD, build_record_for_this_process
+from sot_tui.base.process_proof import UNREADABLE_FIELD, ProcessRecord, build_record_for_this_process
 from sot_tui.client import topology
 from sot_tui.comm import cursor, lock_inspection, mounts, names, registry
-from sot_tui.comm.home import PROTOCOL_VERSION, find_non_private_paths, has_unrelated_files_in_comm_home
+from sot_tui.comm.home import PROTOCOL_VERSION, CommHome, find_non_private_paths, has_unrelated_files_in_comm_home
 from sot_tui.comm.lock_files import LockFileState
-from sot_tui.comm.mounts import NFS_TYPES, NO_MANAGER, Mount
+from sot_tui.comm.lock_inspection import RegistryLockSnapshot
+from sot_tui.comm.mounts import NFS_TYPES, NO_MANAGER, InboxLockManagerRecord, Mount
 from sot_tui.comm.registry import Registry, RegistryReadFailed
 from sot_tui.fleet.values.registry_lock import STUCK_LOCK_SECS
 from sot_tui.identity import handle_spelling
@@ -27,6 +26,7 @@ from sot_tui.setup.doctor.finding import (
     CLEAR,
     DASHBOARD,
     JOIN,
+    DoctorCheckInputs,
     DoctorFinding,
     FindingLevel,
     FreeSpace,
@@ -38,15 +38,6 @@ from sot_tui.setup.doctor.finding import (
     report_broken_symlink,
     warn,
 )
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.base.process_proof import ProcessRecord
-    from sot_tui.comm.home import CommHome
-    from sot_tui.comm.lock_inspection import RegistryLockSnapshot
-    from sot_tui.comm.mounts import InboxLockManagerRecord
-    from sot_tui.setup.doctor.finding import DoctorCheckInputs
 
 LOW_SPACE_BYTES = 1 << 20
 """Less free space than this is a warning. It fits two copies of a large registry and a day's messages."""

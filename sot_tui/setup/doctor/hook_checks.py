@@ -3,9 +3,9 @@
 These only read the agent's settings. `doctor --try` tests a real session.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Mapping
+from typing import NamedTuple
 
 from sot_tui.agents import abilities, catalog, start_options
 from sot_tui.agents.catalog import BUILT_IN, PROTOCOL_AGENTS
@@ -13,20 +13,23 @@ from sot_tui.agents.channels.plugin_errors import read_plugin_error
 from sot_tui.agents.sessions.discovery import SessionScanner
 from sot_tui.base import processes, program
 from sot_tui.base.errors import SotError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.hooks import disabled_hooks, hook_entries, install_targets, plugin, settings as hook_settings, skills
+from sot_tui.hooks.install_targets import InstallTarget
 from sot_tui.notify import settings as notifier
 from sot_tui.setup import probes
 from sot_tui.setup.doctor.agent_files import check_agent_files
-from sot_tui.setup.doctor.finding import SETUP, DoctorFinding, FindingLevel, fault, ok, quote_for_shell, warn
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.agents.definition import AgentDefinition
-    from sot_tui.comm.home import CommHome
-    from sot_tui.hooks.install_targets import InstallTarget
-    from sot_tui.setup.doctor.finding import DoctorCheckInputs
+from sot_tui.setup.doctor.finding import (
+    SETUP,
+    DoctorCheckInputs,
+    DoctorFinding,
+    FindingLevel,
+    fault,
+    ok,
+    quote_for_shell,
+    warn,
+)
+lazy from sot_tui.agents.definition import AgentDefinition
+lazy from sot_tui.comm.home import CommHome
 
 _FALLBACK = "prompts are typed, and only into agents started here"
 

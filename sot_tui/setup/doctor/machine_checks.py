@@ -1,14 +1,13 @@
 """`doctor`'s checks of this machine: its clock, name, settings, commands, scripts and past crashes."""
 
-from __future__ import annotations
-
 import os
 import stat
+from collections.abc import Sequence
 from contextlib import suppress
+from typing import NamedTuple
 
 from sot_tui.base import about, crash_log, paths, program
 from sot_tui.base.clock import CLOCK_SLACK_SECS, format_age, parse_timestamp
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.program import BIN_VARIABLE, NAME
 from sot_tui.comm import names, registry
 from sot_tui.comm.mounts import NETWORK_TYPES, Mount
@@ -28,11 +27,7 @@ from sot_tui.setup.doctor.finding import (
     warn,
 )
 from sot_tui.setup.scripts import SCRIPTS, ScriptsInspectionResult, ScriptsInstallState
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 RECENT_SECS = 7 * 86400
 """An older crash is still mentioned, but is no longer a warning."""

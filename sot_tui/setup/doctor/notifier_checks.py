@@ -1,20 +1,14 @@
 """`doctor`'s checks of push notifications: which process sends them, and with which settings."""
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.notify import settings as notifier
-from sot_tui.notify.running_senders import PushTopicMatch
-from sot_tui.setup.doctor.finding import DoctorFinding, name_process, ok, quote_for_shell, warn
-
-if TYPE_CHECKING:
-    from sot_tui.comm.home import CommHome
-    from sot_tui.notify.notifier_status import PhonePushStatus
-    from sot_tui.notify.running_senders import PushSenderProcess
-    from sot_tui.setup.doctor.finding import DoctorCheckInputs
+from sot_tui.notify.running_senders import PushSenderProcess, PushTopicMatch
+from sot_tui.setup.doctor.finding import DoctorCheckInputs, DoctorFinding, name_process, ok, quote_for_shell, warn
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.notify import notifier_status
+lazy from sot_tui.notify.notifier_status import PhonePushStatus
 
 TEST_COMMAND = "sot-tui notify test"
 INFO_COMMAND = "sot-tui info"
@@ -22,8 +16,6 @@ INFO_COMMAND = "sot-tui info"
 
 def check_notifications(subject: DoctorCheckInputs) -> list[DoctorFinding]:
     """Check the push notification setup without sending anything."""
-    from sot_tui.notify import notifier_status  # noqa: PLC0415  (slow to import, and not needed for a usage error)
-
     return [
         *assess_notifications(notifier_status.read_notifier_status(subject.home, os.environ, subject.settings)),
         *_check_notifier_socket_owner(subject.home, notifier.get_notify_socket_path(os.environ)),

@@ -1,7 +1,5 @@
 """`doctor`'s check that processes can be inspected, and its notes on the safety checks that are weaker on macOS."""
 
-from __future__ import annotations
-
 import sys
 from importlib.util import find_spec
 

@@ -1,7 +1,5 @@
 """`doctor`'s checks of the project in the current folder, and of the disk space that projects take."""
 
-from __future__ import annotations
-
 import os
 
 from sot_tui.base.errors import SotError, describe_error

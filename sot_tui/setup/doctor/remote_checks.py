@@ -1,21 +1,18 @@
 """`doctor`'s checks of the machines that the user has added, and of another program named `sotd`."""
 
-from __future__ import annotations
-
 import os
+lazy from threading import Thread
 
 from sot_tui.base import about, program
 from sot_tui.base.errors import SotError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.client.machines import ssh, stored
 from sot_tui.client.machines.status import MachineNeedsUpgrade, NotInstalledOnMachine
+from sot_tui.client.machines.stored import RemoteMachine
 from sot_tui.setup import other_sotd
-from sot_tui.setup.doctor.finding import fault, ok, quote_for_shell, warn
-
-if TYPE_CHECKING:
-    from sot_tui.client.machines.stored import RemoteMachine
-    from sot_tui.comm.home import CommHome
-    from sot_tui.setup.doctor.finding import DoctorCheckInputs, DoctorFinding
+from sot_tui.setup.doctor.finding import DoctorCheckInputs, DoctorFinding, fault, ok, quote_for_shell, warn
+lazy from sot_tui.client.machines import git_access
+lazy from sot_tui.client.machines.daemon_connection import RemoteDaemonConnection
+lazy from sot_tui.comm.home import CommHome
 
 
 def check_for_other_sotd_on_path(_subject: DoctorCheckInputs) -> list[DoctorFinding]:
@@ -40,8 +37,6 @@ def check_machines(subject: DoctorCheckInputs) -> list[DoctorFinding]:
         return [fault("machines", error.message, step)]
     if not added:
         return []
-    from threading import Thread  # noqa: PLC0415  (most users have no other machine)
-
     findings: dict[RemoteMachine, list[DoctorFinding]] = {}
 
     def check(machine: RemoteMachine) -> None:
@@ -57,8 +52,6 @@ def check_machines(subject: DoctorCheckInputs) -> list[DoctorFinding]:
 
 
 def _check_machine(home: CommHome, machine: RemoteMachine) -> list[DoctorFinding]:
-    from sot_tui.client.machines.daemon_connection import RemoteDaemonConnection  # noqa: PLC0415  (as above)
-
     add = f"sot-tui machine add {quote_for_shell(machine.target)}"
     try:
         with RemoteDaemonConnection(home, os.environ, machine, serve_command=ssh.SERVE_IF_RUNNING) as session:
@@ -77,8 +70,6 @@ def _check_machine(home: CommHome, machine: RemoteMachine) -> list[DoctorFinding
 
 def _check_sending(home: CommHome, machine: RemoteMachine) -> list[DoctorFinding]:
     """Ask the machine what a first plan asks, and report why that would be refused."""
-    from sot_tui.client.machines import git_access  # noqa: PLC0415  (as above)
-
     refusal = f"no project can be sent to {machine.name}"
     try:
         git_access.require_git(home, os.environ, machine)

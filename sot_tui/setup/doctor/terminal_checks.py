@@ -1,18 +1,13 @@
 """`doctor`'s checks of the user's terminal: colours, symbols, clipboard and size."""
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
+from typing import NamedTuple
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.setup.doctor.finding import DoctorFinding, fault, ok, warn
+from sot_tui.setup.doctor.finding import DoctorCheckInputs, DoctorFinding, fault, ok, warn
 from sot_tui.setup.terminal_locale import is_utf8_locale
 from sot_tui.setup.tmux_clipboard import EnclosingTmux, query_tmux
-
-if TYPE_CHECKING:
-    from sot_tui.setup.doctor.finding import DoctorCheckInputs
 
 MINIMUM_SIZE = (50, 16)
 FULL_LAYOUT_SIZE = (80, 24)

@@ -5,8 +5,6 @@ temporary folder that stands in for the home folder, so the user's daemon, agent
 The findings name no user, machine or home folder.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import platform
@@ -14,14 +12,15 @@ import shutil
 import subprocess
 import sys
 import tempfile
+from collections.abc import Callable, Mapping
 from contextlib import ExitStack, suppress
 from functools import partial
+from typing import Any
 
 from sot_tui.agents import catalog
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.base import about, paths, program
 from sot_tui.base.errors import RefusedError, SotError, describe_error
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.client import endpoints
 from sot_tui.client.local_engine import LocalEngineClient
 from sot_tui.comm.home import CommHome
@@ -29,10 +28,6 @@ from sot_tui.git.confinement.system import SystemConfinement
 from sot_tui.setup import services
 from sot_tui.setup.doctor.finding import DoctorFinding, FindingLevel, fault, ok
 from sot_tui.setup.self_test import stand_in_agent
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-    from typing import Any
 
 TIME_LIMIT_SECS = 15.0
 """For all proofs together. With the clean-up, the command takes less than 20 s."""

@@ -3,8 +3,6 @@
 It writes the result of each step to a file in its working folder, and exits by itself if the self-test is killed.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -9,9 +9,8 @@ Each row also caches an immutable copy of itself, so readers can detect an uncha
 `row.cells` must therefore set `row.frozen = None`. A cell with empty `data` is the right half of a wide character.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Any
+from collections.abc import Iterable
+from typing import Any
 
 from pyte.screens import Cursor
 
@@ -31,9 +30,6 @@ from sot_tui.wake.buffer.resizing import ScreenContents, ScreenResizer
 from sot_tui.wake.buffer.screen_rows import GridRow, LazyGridRow, erase_split_wide_char, snapshot_row
 from sot_tui.wake.buffer.scrollback import Scrollback
 from sot_tui.wake.cells import BLANK, WIDTHS, Cell, CellPalette
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
 
 _LINE_DRAWING = dict(zip(range(0x5F, 0x7F), "\u00a0◆▒␉␌␍␊°±␤␋┘┐┌└┼⎺⎻─⎼⎽├┤┴┬│≤≥π≠£·", strict=True))
 """The VT100 line drawing character set."""

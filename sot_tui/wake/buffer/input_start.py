@@ -1,15 +1,11 @@
 """Remembers where a line editor began its input, while the screen scrolls or is reflowed."""
 
-from __future__ import annotations
-
 from itertools import islice
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from sot_tui.wake.buffer.reflow import group_rows_by_line, join_rows, measure_text
-
-if TYPE_CHECKING:
-    from sot_tui.wake.buffer.grid import ScreenGrid
-    from sot_tui.wake.cells import Cell
+lazy from sot_tui.wake.buffer.grid import ScreenGrid
+lazy from sot_tui.wake.cells import Cell
 
 
 class LineBeforeInput(NamedTuple):

@@ -1,16 +1,11 @@
 """Takes the modes that a shell's job has left behind off the screen, and puts them back if the job continues."""
 
-from __future__ import annotations
-
 import re
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
-from sot_tui.wake.buffer.movements import ALTERNATE_MODES, CURSOR, KEYPAD, MOUSE_MODES, WRAP
-
-if TYPE_CHECKING:
-    from sot_tui.wake.buffer.grid import ScreenGrid
-    from sot_tui.wake.buffer.movements import SavedCursor
-    from sot_tui.wake.buffer.screen_rows import GridRow
+from sot_tui.wake.buffer.movements import ALTERNATE_MODES, CURSOR, KEYPAD, MOUSE_MODES, WRAP, SavedCursor
+lazy from sot_tui.wake.buffer.grid import ScreenGrid
+lazy from sot_tui.wake.buffer.screen_rows import GridRow
 
 _DEFAULT_MODES = frozenset({WRAP, CURSOR})
 _MODE_SEQUENCE = re.compile(rb"\x1b\[(\??)([0-9;]{1,100})[hl]")

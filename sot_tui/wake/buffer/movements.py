@@ -4,15 +4,12 @@ Nothing here changes a cell. Where terminals differ, we follow tmux. Positions o
 method raises. After a write to the last column the cursor is at `x == columns`, with a wrap pending.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from pyte.screens import Screen
 
-if TYPE_CHECKING:
-    from sot_tui.wake.buffer.screen_rows import GridRow
-    from sot_tui.wake.cells import CellPalette, CellStyle
+lazy from sot_tui.wake.buffer.screen_rows import GridRow
+lazy from sot_tui.wake.cells import CellPalette, CellStyle
 
 CURSOR_KEYS = 1
 """DEC private mode: the arrow keys send application sequences (DECCKM)."""

@@ -4,17 +4,10 @@ A *line* is what a program printed up to a line break. It takes several *rows* i
 end of a line never get a row of their own, even if they have a background colour.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Iterator
 
 from sot_tui.wake.buffer.screen_rows import GridRow
-from sot_tui.wake.cells import BLANK
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from sot_tui.wake.cells import Cell
+from sot_tui.wake.cells import BLANK, Cell
 
 
 def measure_text(cells: list[Cell]) -> int:

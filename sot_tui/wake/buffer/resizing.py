@@ -4,16 +4,12 @@ As in tmux, the main screen is reflowed and the alternate one is cut, and a lowe
 cursor. Unlike in tmux, lines that need more rows use up the empty ones at the bottom before any text scrolls off.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from sot_tui.wake.buffer.reflow import rewrap_screen
 from sot_tui.wake.buffer.screen_rows import GridRow, resize_row
 from sot_tui.wake.cells import BLANK
-
-if TYPE_CHECKING:
-    from sot_tui.wake.buffer.scrollback import Scrollback
+lazy from sot_tui.wake.buffer.scrollback import Scrollback
 
 
 class ScreenContents(NamedTuple):

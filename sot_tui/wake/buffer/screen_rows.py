@@ -4,8 +4,6 @@ A wide character takes two cells, and no row is ever left with half of one. A li
 until its cells are needed, since most lines scroll through the screen and history unseen.
 """
 
-from __future__ import annotations
-
 from sot_tui.wake.attributes import SGR_PATTERN, apply_sgr_to_style
 from sot_tui.wake.cells import BLANK, PLAIN, Cell, CellAttributes, CellPalette
 

@@ -4,8 +4,6 @@ After a change of width, they are wrapped anew only when somebody reads them, be
 resize. A resize may leave more rows than the limit allows. Only new output drops them.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from itertools import islice
 from typing import Final

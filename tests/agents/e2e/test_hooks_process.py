@@ -1,7 +1,5 @@
 """The hooks as real processes, as an agent runs them: any input, any state of the comm home, many at once, killed."""
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

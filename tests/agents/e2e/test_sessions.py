@@ -1,7 +1,5 @@
 """Sessions outside rows, by files like those their agents write and by real processes behind them."""
 
-from __future__ import annotations
-
 import fcntl
 import json
 import os

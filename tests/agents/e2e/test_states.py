@@ -1,7 +1,5 @@
 """The list, with a real daemon and real terminals, in which a shell script does what an agent does."""
 
-from __future__ import annotations
-
 import base64
 import json
 import subprocess

@@ -1,7 +1,5 @@
 """Whoever follows the decision log while it is put aside: every line once and in order, or the person hears of it."""
 
-from __future__ import annotations
-
 import re
 import tempfile
 from pathlib import Path

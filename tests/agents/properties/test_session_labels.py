@@ -1,7 +1,5 @@
 """The names of sessions against a model of them: any order of completions, repeats and outcomes, in real files."""
 
-from __future__ import annotations
-
 import tempfile
 from pathlib import Path
 

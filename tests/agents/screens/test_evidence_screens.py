@@ -1,7 +1,5 @@
 """What the screens make of the evidence: sessions of other terminals, long dialogs, any theme."""
 
-from __future__ import annotations
-
 import pytest
 from textual.theme import BUILTIN_THEMES
 

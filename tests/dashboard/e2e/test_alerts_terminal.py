@@ -1,7 +1,5 @@
 """The terminal's own notice of a new need: the very bytes, once for each need, and none that was not asked for."""
 
-from __future__ import annotations
-
 import io
 import os
 import re
@@ -9,21 +7,17 @@ import select
 import subprocess
 import sys
 import time
+from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pexpect
 import pytest
 
+from sot_tui.comm.home import CommHome
 from tests.support.oracles import screen_text
 from tests.support.polling import until
 from tests.support.screens.mail_fixtures import mail_to, mark_all_read
 from tests.support.screens.real_engine import put_entries
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-
-    from sot_tui.comm.home import CommHome
 
 pytestmark = pytest.mark.e2e
 

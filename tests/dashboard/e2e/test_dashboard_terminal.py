@@ -1,23 +1,17 @@
 """The dashboard in a real terminal: it opens on nothing, ends cleanly, and lets no foreign byte through."""
 
-from __future__ import annotations
-
 import os
 import re
-from typing import TYPE_CHECKING
+from collections.abc import Callable
+from pathlib import Path
 
 import pytest
 from rich.cells import cell_len
 
+from tests.support.e2e.cli_sandbox import CliSandbox
 from tests.support.e2e.terminal import Terminal
 from tests.support.programs import QUOTED_PYTHON
 from tests.support.screens.real_engine import put_entries
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from pathlib import Path
-
-    from tests.support.e2e.cli_sandbox import CliSandbox
 
 pytestmark = pytest.mark.e2e
 

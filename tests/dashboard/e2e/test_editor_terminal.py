@@ -1,25 +1,18 @@
 """The person's own editor in a real terminal: a private file, no shell, the dashboard's place, and everything back."""
 
-from __future__ import annotations
-
 import json
 import os
 import stat
 import time
-from typing import TYPE_CHECKING
+from collections.abc import Callable
+from pathlib import Path
 
 import pytest
 
 from sot_tui.base.process_proof import SystemProcessInfo
-from tests.support.e2e.terminal import DEADLINE_SECS, POLL_INTERVAL_SECS
+from tests.support.e2e.terminal import DEADLINE_SECS, POLL_INTERVAL_SECS, Terminal
 from tests.support.screens.mail_fixtures import IDLE, ME, mail_to
 from tests.support.screens.real_engine import put_entries
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from pathlib import Path
-
-    from tests.support.e2e.terminal import Terminal
 
 pytestmark = pytest.mark.e2e
 

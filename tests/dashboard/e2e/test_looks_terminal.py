@@ -1,19 +1,14 @@
 """What a real terminal is sent: colours or none, ASCII or not, mouse or not, a title, a copied handle."""
 
-from __future__ import annotations
-
 import re
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Iterator
+from pathlib import Path
 
 import pytest
 
 from sot_tui.screens import themes
 from tests.support.e2e.terminal import Terminal
 from tests.support.screens.real_engine import put_entries
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-    from pathlib import Path
 
 pytestmark = pytest.mark.e2e
 

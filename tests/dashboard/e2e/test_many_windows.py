@@ -4,8 +4,6 @@ What the duties did meanwhile is counted by independent observers: a script that
 line is looked for in the inbox, a look at the registry that sees each stamp, and an agent that tells each key it gets.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import random
@@ -17,9 +15,10 @@ import sys
 import threading
 import time
 from collections import Counter
+from collections.abc import Iterator
 from itertools import pairwise
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 import pytest
 
@@ -35,9 +34,6 @@ from tests.support.forking import preloaded
 from tests.support.polling import read_json_lines, until
 from tests.support.screens.real_engine import entry, put_entries
 from tests.terminals.rows.real_rows import install_scripted_agents, kill_capsules_under
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 pytestmark = [pytest.mark.daemon, pytest.mark.e2e]
 

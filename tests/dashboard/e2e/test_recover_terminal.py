@@ -1,23 +1,17 @@
 """Recovery in a real terminal: a quiet home, a holder that is killed, a banner, a dialog, one key."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
-from typing import TYPE_CHECKING
+from collections.abc import Callable
+from pathlib import Path
 
 import pytest
 
 from sot_tui.comm import registry
+from sot_tui.comm.home import CommHome
 from tests.dashboard.old_lock import hold_old_lock
+from tests.support.e2e.terminal import Terminal
 from tests.support.screens.real_engine import kill, put_entries
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from pathlib import Path
-
-    from sot_tui.comm.home import CommHome
-    from tests.support.e2e.terminal import Terminal
 
 pytestmark = pytest.mark.e2e
 

@@ -1,11 +1,10 @@
 """Dashboards that only look, in real terminals: read-only, the second one, one below an agent; and how each ends."""
 
-from __future__ import annotations
-
 import os
 import signal
 import sys
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Iterator
+from pathlib import Path
 
 import pytest
 
@@ -14,10 +13,6 @@ from sot_tui.comm.home import CommHome
 from tests.support.e2e.terminal import Terminal, list_user_inboxes
 from tests.support.screens.real_engine import put_entries
 from tests.system.unit.engine.test_hosting import everything
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-    from pathlib import Path
 
 pytestmark = [pytest.mark.daemon, pytest.mark.e2e]
 

@@ -4,8 +4,6 @@ Each instant of the start is one dashboard of its own: some before the terminal 
 some before the first frame, some before the engine has come.
 """
 
-from __future__ import annotations
-
 import io
 import os
 import re
@@ -13,7 +11,9 @@ import signal
 import sys
 import termios
 import time
-from typing import TYPE_CHECKING, Any
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+from typing import Any
 
 import pexpect
 import pytest
@@ -21,17 +21,12 @@ import pytest
 from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.client import daemon_lock
 from sot_tui.comm import registry
+from sot_tui.comm.home import CommHome
 from tests.support.e2e.terminal import list_user_inboxes
 from tests.support.oracles import screen_text
 from tests.support.polling import until
 from tests.support.programs import QUOTED_PYTHON
 from tests.support.screens.real_engine import entry, put_entries
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
-    from pathlib import Path
-
-    from sot_tui.comm.home import CommHome
 
 pytestmark = [pytest.mark.daemon, pytest.mark.e2e]
 

@@ -1,7 +1,5 @@
 """`spawn` and `worktree-new` with a task and arguments, a folder whose agent has ended, and Ctrl+Z."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

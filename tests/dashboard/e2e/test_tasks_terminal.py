@@ -5,24 +5,17 @@ Whom to look after, by a glance; clear a done; read a mail and answer it; recove
 A click is the bytes that a terminal sends for it, through the pseudo-terminal. What counts is what stands on the disk.
 """
 
-from __future__ import annotations
-
 import re
-from typing import TYPE_CHECKING
+from collections.abc import Callable
+from pathlib import Path
 
 import pytest
 
 from sot_tui.comm import inbox
-from tests.support.e2e.terminal import KEYS_AND_MOUSE
+from sot_tui.comm.home import CommHome
+from tests.support.e2e.terminal import KEYS_AND_MOUSE, Terminal
 from tests.support.screens.mail_fixtures import ME, mail_to, read_inbox
 from tests.support.screens.real_engine import entry, hold_lock, kill, put_entries
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from pathlib import Path
-
-    from sot_tui.comm.home import CommHome
-    from tests.support.e2e.terminal import Terminal
 
 pytestmark = pytest.mark.e2e
 

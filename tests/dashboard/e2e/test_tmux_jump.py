@@ -1,7 +1,5 @@
 """Going to a session's pane, in a tmux server of the test's own."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 

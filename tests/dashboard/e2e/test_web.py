@@ -1,7 +1,5 @@
 """The dashboard in a browser: let in by the token once and by nothing else, and the same to look at and to click."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re
@@ -11,8 +9,9 @@ import subprocess
 import sys
 import urllib.error
 import urllib.request
+from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from aiohttp import test_utils, web
@@ -24,9 +23,6 @@ from tests.dashboard.e2e.web.browser import DEADLINE_S, browser, tunnel
 from tests.support.machine import AgentInRow
 from tests.support.polling import until
 from tests.support.screens.real_engine import entry, put_entries
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
 
 pytestmark = pytest.mark.e2e
 

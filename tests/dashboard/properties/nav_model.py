@@ -5,8 +5,6 @@ Details of presentation (the wording for a stale status, column widths) are left
 character used here is one cell wide, so width equals length.
 """
 
-from __future__ import annotations
-
 import json
 import math
 import re

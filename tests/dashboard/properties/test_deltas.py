@@ -1,10 +1,9 @@
 """A fleet that crosses to another process is the very same there, whole or by what changed, whatever stands in it."""
 
-from __future__ import annotations
-
 import json
+from collections.abc import Mapping
 from types import MappingProxyType
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from hypothesis import strategies as st
@@ -39,9 +38,6 @@ from sot_tui.git.merges.pending.offers import Offer, OfferedTask
 from sot_tui.git.pulls.values import CombinedRequestPart, PullRequest, PullRequestStatus, ReturnedTask
 from sot_tui.git.status import ChangedFile, ChangedFileAndLineCounts, GitStatus, PredictedConflict
 from tests.support.examples import given_few_or_many
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
 
 pytestmark = pytest.mark.bytes
 

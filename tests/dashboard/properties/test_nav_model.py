@@ -6,8 +6,6 @@ and clicks. After each event all comes to rest, and then the nav must say what `
 the test's own, so an hour passes in minutes.
 """
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import json
@@ -19,10 +17,13 @@ import socket
 import subprocess
 import sys
 import threading
+from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import Any
 
 import pytest
+from textual.pilot import Pilot
 
 from sot_tui.base.disk import Disk
 from sot_tui.comm import mounts
@@ -41,12 +42,6 @@ from tests.dashboard.properties.nav_model import Lock, World, stamp
 from tests.support.screens.pilot import patient_pilot, render_screen_lines  # noqa: F401  (a fixture)
 from tests.support.screens.real_engine import DEADLINE_SECS, find_visible_row
 from tests.support.sweeps import sweep
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable
-    from pathlib import Path
-
-    from textual.pilot import Pilot
 
 pytestmark = pytest.mark.soak
 

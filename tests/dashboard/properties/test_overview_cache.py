@@ -1,7 +1,5 @@
 """The cached agent list and its text equal those built anew, after any changes to agents, marks and the clock."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import strategies as st
 

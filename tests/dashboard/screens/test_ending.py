@@ -1,15 +1,10 @@
 """The dashboard is told to end at any moment, by `q`, by a signal or because its terminal is gone."""
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 from tests.support.screens.real_engine import DEADLINE_SECS, joined_dashboard, put_entries
 from tests.support.sweeps import sweep
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 WORKING = {"state": "working", "floor": "user", "note": "n", "summary": "n"}
 

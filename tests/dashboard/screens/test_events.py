@@ -1,8 +1,8 @@
 """The event log on the screen: what happened, live, with a filter and with the file it also stands in."""
 
-from __future__ import annotations
+from pathlib import Path
 
-from typing import TYPE_CHECKING
+from textual.pilot import Pilot
 
 from sot_tui.engine.client import SendMessage
 from sot_tui.screens.app import SotApp
@@ -11,11 +11,6 @@ from sot_tui.screens.widgets.lines import LineList
 from tests.support.screens.fleets import EVENTS
 from tests.support.screens.real_engine import OpenDashboard, joined_dashboard, put_entries
 from tests.support.screens.scenes import Scene
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from textual.pilot import Pilot
 
 DONE: dict[str, object] = {"state": "done", "done": True, "note": "built", "summary": "built"}
 

@@ -1,7 +1,5 @@
 """A terminal that is gone: whoever writes to it goes on, and nobody waits for a thread that died of it."""
 
-from __future__ import annotations
-
 import os
 import pty
 import threading

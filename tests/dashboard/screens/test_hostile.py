@@ -1,17 +1,15 @@
 """Hostile strings in every place that a file can put them: nothing crashes, nothing is raw, columns stay columns."""
 
-from __future__ import annotations
-
 import ast
 import asyncio
 import unicodedata
 from pathlib import Path
 from types import MappingProxyType
-from typing import TYPE_CHECKING
 
 import pytest
 from rich.cells import cell_len
 from textual.content import Content
+from textual.pilot import Pilot
 
 from sot_tui import screens
 from sot_tui.base.text import UNSAFE_CODE_POINTS
@@ -35,6 +33,7 @@ from sot_tui.engine.client import (
     ThreadSummary,
 )
 from sot_tui.fleet.values.engine import ServiceFailure
+from sot_tui.fleet.values.fleet import Fleet
 from sot_tui.fleet.values.mail import InboxSummary, MailCountStatus
 from sot_tui.fleet.values.registry import RegistryReadResult, RegistryReadStatus
 from sot_tui.fleet.values.registry_lock import RegistryLockPhase, RegistryLockRemoval, RegistryLockState
@@ -52,11 +51,6 @@ from tests.support.screens.pilot import render_screen_lines
 from tests.support.screens.real_engine import OpenDashboard
 from tests.support.screens.scenes import Scene, open_scene, press, terminal
 from tests.support.sweeps import sweep
-
-if TYPE_CHECKING:
-    from textual.pilot import Pilot
-
-    from sot_tui.fleet.values.fleet import Fleet
 
 SIZE = (80, 24)
 _KINDS = {"markup": HOSTILE[:3], "controls": HOSTILE[3:6] + HOSTILE[11:13], "widths": HOSTILE[6:11] + HOSTILE[13:14]}

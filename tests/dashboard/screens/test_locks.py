@@ -1,9 +1,8 @@
 """The locks: holders of real locks by real processes, never tried; what is not known is said; Recover from here."""
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING
+from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 
@@ -34,10 +33,6 @@ from tests.support.screens.fleets import (
 from tests.support.screens.pilot import render_screen_lines
 from tests.support.screens.real_engine import OpenDashboard, hold_lock, joined_dashboard, kill, put_entries
 from tests.support.screens.scenes import open_scene
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
 
 IDLE: dict[str, object] = {"state": "idle"}
 SIZE = (80, 24)

@@ -1,24 +1,17 @@
 """The key line offers what can be done now, and nothing that would be refused; a filter says what it takes."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 import pytest
+from textual.pilot import Pilot
 from textual.widgets import Input
 
 from sot_tui.engine.client import LoadDrafts, SavedDraft, SavedDraftList
 from sot_tui.fleet.values.engine import EngineRole
+from sot_tui.fleet.values.registry_lock import RegistryLockState
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.show import SanitizedTextWidget
 from sot_tui.screens.widgets.lines import LineList
 from tests.dashboard.input_ways import by_keys_in_gate, by_mouse_in_gate
 from tests.support.screens.fleets import DEAD_HOLDER_LOCK, OTHER_MACHINE_LOCK, FakeClient, fleet, fleet_with_rows
-
-if TYPE_CHECKING:
-    from textual.pilot import Pilot
-
-    from sot_tui.fleet.values.registry_lock import RegistryLockState
 
 SIZE = (200, 40)
 

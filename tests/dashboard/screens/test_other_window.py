@@ -1,10 +1,9 @@
 """A dashboard whose engine is in another process: no screen knows, until that engine is gone."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 from sot_tui.client import endpoints
 from sot_tui.engine.client import CreateRow, StopAgentTerminal
@@ -17,10 +16,6 @@ from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.recover import LockRecoveryDialog
 from tests.support.screens.real_engine import OpenDashboard, entry, hold_lock, kill, put_entries
 from tests.system.unit.engine.test_clients import DONE, engine_at, environ
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator
-    from pathlib import Path
 
 BLOCKED: dict[str, object] = {"state": "blocked", "dialog": "Allow Bash?", "summary": "Allow Bash?"}
 

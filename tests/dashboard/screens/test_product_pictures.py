@@ -1,7 +1,5 @@
 """The pictures of README and docs/: each is what the product looks like now, and needs nothing from elsewhere."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

@@ -1,10 +1,9 @@
 """A dashboard that only looks, by wish or beside another one: what it shows, what it refuses, and that it says why."""
 
-from __future__ import annotations
-
 import os
+from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 from textual.widgets import Button
 
@@ -17,10 +16,6 @@ from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.recover import LockRecoveryDialog
 from sot_tui.screens.mail.screen import MessagesScreen
 from tests.support.screens.real_engine import HOST, OpenDashboard, entry, hold_lock, kill, put_entries
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator
-    from pathlib import Path
 
 WHY = "this dashboard was opened read-only (--readonly)"
 DONE: dict[str, object] = {"state": "done", "done": True, "note": "built", "summary": "built"}

@@ -1,7 +1,5 @@
 """Room: a low window keeps the list and the keys in sight, and a closed screen gives back what was painted for it."""
 
-from __future__ import annotations
-
 import gc
 import re
 import weakref

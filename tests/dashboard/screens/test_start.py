@@ -1,7 +1,5 @@
 """The start: the first frame stands before the engine is loaded, and nothing that is asked for meanwhile is lost."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

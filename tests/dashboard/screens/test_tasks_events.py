@@ -1,8 +1,6 @@
 """What a person does with the event log, each task by keys and by mouse: read, narrow, copy, go back."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 from textual.events import MouseScrollUp
@@ -13,12 +11,7 @@ from sot_tui.screens.events import EventsScreen
 from sot_tui.screens.widgets.lines import LineList
 from tests.dashboard.input_ways import WAYS, by_keys_in_gate
 from tests.support.screens.mail_fixtures import IDLE, wait_for_screen
-from tests.support.screens.real_engine import joined_dashboard, put_entries
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from tests.support.screens.real_engine import OpenDashboard
+from tests.support.screens.real_engine import OpenDashboard, joined_dashboard, put_entries
 
 FAILED = "FAILED -> @nobody"
 

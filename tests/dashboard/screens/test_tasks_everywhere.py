@@ -1,10 +1,9 @@
 """What a person can do on any screen, by keys and by mouse: help, palette, colours, the end; and looking only."""
 
-from __future__ import annotations
-
 import os
+from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 from textual.command import CommandPalette
@@ -28,10 +27,6 @@ from tests.support.screens.real_engine import (
     put_entries,
     put_row,
 )
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator
-    from pathlib import Path
 
 DONE: dict[str, object] = {"state": "done", "done": True, "note": "built", "summary": "built"}
 BLOCKED: dict[str, object] = {"state": "blocked", "dialog": "Allow Bash?", "summary": "Allow Bash?"}

@@ -1,14 +1,13 @@
 """What a person does about locks, each task by keys and by mouse: look, recover, cancel, go back."""
 
-from __future__ import annotations
-
 import asyncio
 import re
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 from textual.widgets import Button
 
+from sot_tui.comm.home import CommHome
 from sot_tui.engine.client import InspectAllLocks, ReadEventLog
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.recover import LockRecoveryDialog
@@ -19,15 +18,9 @@ from tests.dashboard.input_ways import WAYS, by_keys_in_gate
 from tests.dashboard.old_lock import hold_old_lock
 from tests.support.screens.fleets import FakeClient, fleet
 from tests.support.screens.mail_fixtures import IDLE, wait_for_screen
-from tests.support.screens.real_engine import joined_dashboard, kill, put_entries
+from tests.support.screens.real_engine import OpenDashboard, joined_dashboard, kill, put_entries
 from tests.support.screens.transports import either_transport
 from tests.support.sweeps import over_socket_in_gate
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from sot_tui.comm.home import CommHome
-    from tests.support.screens.real_engine import OpenDashboard
 
 __all__ = ["either_transport"]
 DONE: dict[str, object] = {"state": "done", "done": True, "note": "built", "summary": "built"}

@@ -1,7 +1,5 @@
 """What is written while the terminal is lent to an editor: nothing, and nobody waits for anybody to take it."""
 
-from __future__ import annotations
-
 import io
 
 from textual.drivers._writer_thread import MAX_QUEUED_WRITES, WriterThread

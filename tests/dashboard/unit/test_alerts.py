@@ -1,16 +1,14 @@
 """Which needs are new, and what a terminal and a toast say of them."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from types import MappingProxyType
-from typing import TYPE_CHECKING, cast
+from typing import cast
 
 import pytest
 
 from sot_tui.agents.report import FILE, StatusReport
 from sot_tui.agents.sessions.session import Session
-from sot_tui.engine.client import EventLogEntry, EventLogPage, EventTopic
+from sot_tui.engine.client import EngineClient, EventLogEntry, EventLogPage, EventTopic, ReadEventLog
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import AttentionItem, AttentionReason
 from sot_tui.fleet.turns.events import Turn, TurnTracker
@@ -21,9 +19,6 @@ from sot_tui.screens.event_reader import EventLogReader
 from sot_tui.screens.window_state import DashboardState
 from tests.support.screens.fleets import NOW, agents, entry, fleet, unread_summary
 from tests.support.screens.scenes import Scene
-
-if TYPE_CHECKING:
-    from sot_tui.engine.client import EngineClient, ReadEventLog
 
 
 def of(**states: str) -> Fleet:

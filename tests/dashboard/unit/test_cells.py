@@ -1,10 +1,9 @@
 """The cells of a row's terminal as they are painted: what our terminal then shows are those cells, and nothing else."""
 
-from __future__ import annotations
-
 import json
 import unicodedata
-from typing import TYPE_CHECKING, Any
+from collections.abc import Sequence
+from typing import Any
 
 import pytest
 from hypothesis import given, strategies as st
@@ -12,6 +11,7 @@ from rich.cells import cell_len
 from rich.console import Console
 from rich.style import Style
 from textual.color import Color
+from textual.strip import Strip
 
 from sot_tui.base.text import is_spelling_joiner
 from sot_tui.screens.terminals import cells
@@ -20,11 +20,6 @@ from sot_tui.wake.cells import BLANK, Cell
 from sot_tui.wake.terminal import ScreenSnapshot, TerminalEmulator
 from tests.support.screens.fake_viewer import FakeViewer
 from tests.terminals.unit.wake.test_terminal_recordings import FOLDER, INDEX
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from textual.strip import Strip
 
 CONSOLE = Console(color_system="truecolor", force_terminal=True)
 KINDS = UnderlineStyleFilter(lambda: CONSOLE, colours=True)

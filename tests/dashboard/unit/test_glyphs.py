@@ -1,7 +1,5 @@
 """ASCII signs in the place of drawn ones: the same width, every state a shape of its own, where it is wanted."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

@@ -1,21 +1,15 @@
 """A person's keys as values: what a terminal sends for a key comes to a row's agent as that key."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 import pytest
 from hypothesis import given, strategies as st
 from textual import events
+from textual.message import Message
 
 from sot_tui.engine.client import KeyPress
 from sot_tui.engine.terminals.capsule import keys
 from sot_tui.engine.terminals.terminal_values import TerminalInputModes
 from sot_tui.screens.internals.key_parser import KeyParser, reinterpret_cursor_report_as_f3_key
 from sot_tui.screens.terminals import key_values
-
-if TYPE_CHECKING:
-    from textual.message import Message
 
 _MODIFIED = frozenset({*keys._LETTERED, *keys._FUNCTION})
 KEYS = st.one_of(

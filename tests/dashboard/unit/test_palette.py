@@ -1,7 +1,5 @@
 """The cells of a terminal and its colours: made once, forgotten before they are too many, none of a wrong number."""
 
-from __future__ import annotations
-
 import pytest
 
 from sot_tui.wake import cells

@@ -1,7 +1,5 @@
 """What foreign text becomes: nothing acts, nothing is markup, every column has exactly its cells."""
 
-from __future__ import annotations
-
 import unicodedata
 
 import pytest

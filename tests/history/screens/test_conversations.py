@@ -1,7 +1,5 @@
 """Finding, reading, taking up and forking on the screen, with a real engine and a script that notes how it starts."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import subprocess

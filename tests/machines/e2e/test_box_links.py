@@ -4,8 +4,6 @@ The script runs its command in the other box's environment, with that box's home
 RT2-01 to RT2-07.
 """
 
-from __future__ import annotations
-
 import fcntl
 import json
 import os
@@ -14,8 +12,9 @@ import signal
 import subprocess
 import sys
 import time
+from collections.abc import Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
@@ -29,9 +28,6 @@ from tests.support.polling import read_json_lines, until
 from tests.support.programs import build_shebang
 from tests.system.e2e.test_sotd import SOTD, asked, heard
 from tests.terminals.capsule.process import alive
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 pytestmark = pytest.mark.e2e
 

@@ -1,21 +1,16 @@
 """Fixtures for tests that need several hosts. Without namespaces these tests are skipped, with the system's error."""
 
-from __future__ import annotations
-
 import shutil
 import tempfile
+from collections.abc import Iterator
 from functools import cache
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
 
 from tests.machines.ssh_hosts import virtual_network
 from tests.support import host
 from tests.support.programs import require_program
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 why_unsupported = cache(virtual_network.why_unsupported)
 

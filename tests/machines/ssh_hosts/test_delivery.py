@@ -4,26 +4,21 @@ Every box is a set of namespaces (`virtual_network.py`). Each result is matched 
 without the product's code: filed is there once, anything else is not.
 """
 
-from __future__ import annotations
-
 import fcntl
 import os
 import signal
 import subprocess
 import time
 from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 import pytest
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.comm import mounts
 from sot_tui.comm.home import CommHome
-from tests.machines.ssh_hosts.virtual_network import send_until_filed
+from tests.machines.ssh_hosts.virtual_network import VirtualHost, VirtualNetwork, send_until_filed
 from tests.support.polling import until
-
-if TYPE_CHECKING:
-    from tests.machines.ssh_hosts.virtual_network import VirtualHost, VirtualNetwork
 
 pytestmark = pytest.mark.e2e
 

@@ -1,20 +1,14 @@
 """The nav over boxes: a row of another box on the screen of this one, in a real terminal."""
 
-from __future__ import annotations
-
 import shlex
 import signal
-from typing import TYPE_CHECKING
+from collections.abc import Iterator
 
 import pytest
 
+from tests.machines.ssh_hosts.virtual_network import VirtualHost, VirtualNetwork
 from tests.support.e2e.terminal import Terminal
 from tests.support.polling import until
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from tests.machines.ssh_hosts.virtual_network import VirtualHost, VirtualNetwork
 
 pytestmark = pytest.mark.e2e
 

@@ -4,24 +4,18 @@ The home lies on a file system whose lock nobody knows (RT1-07, `none@<machine-i
 reaches the hub by a socket that a real ssh carries.
 """
 
-from __future__ import annotations
-
 import signal
+import subprocess
 import time
-from typing import TYPE_CHECKING, NamedTuple
+from pathlib import Path
+from typing import NamedTuple
 
 import pytest
 
 from sot_tui.base.clock import format_timestamp
-from tests.machines.ssh_hosts.virtual_network import send_until_filed
+from tests.machines.ssh_hosts.virtual_network import VirtualHost, VirtualNetwork, send_until_filed
 from tests.support.oracles import file_version
 from tests.support.polling import until
-
-if TYPE_CHECKING:
-    import subprocess
-    from pathlib import Path
-
-    from tests.machines.ssh_hosts.virtual_network import VirtualHost, VirtualNetwork
 
 pytestmark = [pytest.mark.e2e, pytest.mark.mail]
 

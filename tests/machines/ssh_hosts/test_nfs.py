@@ -5,23 +5,17 @@ file (ESTALE after an open, empty reads, a LINK answered twice) is then held by 
 tests/protocol/unit/comm/test_registry_lock.py).
 """
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys
+from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import TYPE_CHECKING
 
 import pytest
 
 from sot_tui.comm import mounts
+from tests.machines.ssh_hosts.virtual_network import VirtualHost, VirtualNetwork
 from tests.support.polling import until
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from tests.machines.ssh_hosts.virtual_network import VirtualHost, VirtualNetwork
 
 pytestmark = [pytest.mark.mail, pytest.mark.e2e, pytest.mark.timeout(900)]
 

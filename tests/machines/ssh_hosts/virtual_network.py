@@ -6,8 +6,6 @@ virtual Ethernet links. The real system's files are not changed: a host's own fi
 allows namespaces; `why_unsupported` reports the system's error otherwise.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import os
@@ -17,17 +15,15 @@ import subprocess
 import sys
 import time
 import uuid
+from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from sot_tui.base.clock import format_timestamp
 from tests.support.control_client import hello, request
 from tests.support.forking import preloaded
 from tests.support.polling import until
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 DEADLINE_S = 60.0
 _BIN = os.path.dirname(sys.executable)

@@ -1,9 +1,7 @@
 """Writing on a real comm home: what is said before, the one result line, and a draft that nothing loses."""
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 from textual.events import Key, Paste
@@ -46,9 +44,6 @@ from tests.support.screens.mail_fixtures import (
     wait_for_screen,
 )
 from tests.support.screens.real_engine import OpenDashboard, dashboard, joined_dashboard, put_entries
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 
 def receiver(opened: OpenDashboard) -> Input:

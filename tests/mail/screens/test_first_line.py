@@ -1,7 +1,5 @@
 """What a list shows of a message: what its sender says, and not what it quotes."""
 
-from __future__ import annotations
-
 import pytest
 
 from sot_tui.comm.threads import extract_first_unquoted_line

@@ -1,15 +1,13 @@
 """Reading conversations on a real comm home: the list, the page, names and fates."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re
-from typing import TYPE_CHECKING
 
 import pytest
 
 from sot_tui.comm import frames, inbox, questions
+from sot_tui.comm.home import CommHome
 from sot_tui.engine.client import ReadMessage
 from sot_tui.engine.terminals.row import Row
 from sot_tui.engine.terminals.store import TerminalRecordStore
@@ -31,9 +29,6 @@ from tests.support.screens.mail_fixtures import (
 )
 from tests.support.screens.pictures import open_fleet
 from tests.support.screens.real_engine import joined_dashboard, put_entries
-
-if TYPE_CHECKING:
-    from sot_tui.comm.home import CommHome
 
 
 def fill(home: CommHome, handle: str, count: int) -> None:

@@ -1,15 +1,13 @@
 """Pictures of the mail: reading, searching, writing, and what is not sent, at three sizes."""
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.engine.client import (
     BroadcastResult,
     CommandOutcome,
+    InboxMessage,
     ListThreads,
     LoadDrafts,
     MailSearchResult,
@@ -30,9 +28,6 @@ from sot_tui.fleet.values.engine import EngineRole
 from sot_tui.screens.mail.listings import SearchResults
 from tests.support.screens.fleets import DEAD_HOLDER_LOCK, NOW, fleet, inbox_message
 from tests.support.screens.pictures import assert_snapshot_when, open_fleet, parametrize_states
-
-if TYPE_CHECKING:
-    from sot_tui.engine.client import InboxMessage
 
 ME = "operator-box"
 SCHEMA = (

@@ -1,15 +1,14 @@
 """Messages from many inboxes: search, sent, threads; what is known of each is said, and nothing is moved."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 from dataclasses import replace
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 from textual.widgets import Input
 
+from sot_tui.comm.home import CommHome
 from sot_tui.engine.client import (
     MailSearchPosition,
     MailSearchResult,
@@ -42,11 +41,6 @@ from tests.support.screens.mail_fixtures import (
     wait_for_screen,
 )
 from tests.support.screens.real_engine import joined_dashboard, put_entries
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from sot_tui.comm.home import CommHome
 
 
 def talk(path: Path) -> CommHome:

@@ -1,17 +1,15 @@
 """A message to the user counts as unread until it was on the screen, and their cursor never passes it before that."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import re
-from typing import TYPE_CHECKING
 
 import pytest
 from textual.events import AppBlur
 
 from sot_tui.base import paths
 from sot_tui.comm import inbox
+from sot_tui.comm.home import CommHome
 from sot_tui.comm.registry import read_registry
 from sot_tui.fleet import as_json, unopened_mail
 from sot_tui.fleet.reading import scan
@@ -29,9 +27,6 @@ from tests.support.screens.mail_fixtures import (
     page_texts,
 )
 from tests.support.screens.real_engine import HOST, joined_dashboard, put_entries
-
-if TYPE_CHECKING:
-    from sot_tui.comm.home import CommHome
 
 SMALL = (80, 24)
 

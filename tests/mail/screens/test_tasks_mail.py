@@ -1,8 +1,6 @@
 """What a person does with mail that is there, each task by keys and by mouse: read, look, search, copy, go back."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 from textual.events import MouseScrollDown
@@ -27,12 +25,7 @@ from tests.support.screens.mail_fixtures import (
     read_inbox,
     wait_for_screen,
 )
-from tests.support.screens.real_engine import joined_dashboard, put_entries
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from tests.support.screens.real_engine import OpenDashboard
+from tests.support.screens.real_engine import OpenDashboard, joined_dashboard, put_entries
 
 ROOMY = (240, 40)
 """Where every key has its place in the key line."""

@@ -1,8 +1,6 @@
 """What a person does to write, and with what is not sent, each task by keys and by mouse; only words are typed."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 from textual.widgets import Button, Input
@@ -21,14 +19,9 @@ from tests.support.screens.mail_fixtures import (
     read_inbox,
     wait_for_screen,
 )
-from tests.support.screens.real_engine import joined_dashboard, put_entries
+from tests.support.screens.real_engine import OpenDashboard, joined_dashboard, put_entries
 from tests.support.screens.transports import either_transport
 from tests.support.sweeps import over_socket_in_gate
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from tests.support.screens.real_engine import OpenDashboard
 
 __all__ = ["either_transport"]
 ROOMY = (200, 40)

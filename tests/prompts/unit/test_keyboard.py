@@ -1,7 +1,5 @@
 """Typing a prompt into a real terminal, with a scripted agent that logs every byte it gets."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

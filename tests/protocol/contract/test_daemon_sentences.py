@@ -1,23 +1,25 @@
 """Every op and refusal of the daemon, checked byte for byte over a real socket (docs/reference/socket.md)."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import json
 import os
 import threading
 from collections import Counter
+from collections.abc import AsyncIterator, Callable
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
 from sot_tui.base.clock import SystemClock, format_timestamp
+from sot_tui.base.disk import Disk
+from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.client import client as wire
 from sot_tui.client.client import NOT_LISTENING
 from sot_tui.comm import inbox_lock, mounts
+from sot_tui.comm.home import CommHome
 from sot_tui.comm.inbox_lock import HeldInboxLock, LockMode
 from sot_tui.engine.control_socket.ops import admission
 from sot_tui.engine.mail.filer import DeliveryRequest, InboxDeliverer, InboxDeliveryFailure, InboxDeliverySuccess
@@ -27,14 +29,6 @@ from tests.support.fake_system import STALE_MOUNT, JumpingClock, MountedDisk
 from tests.support.in_process_daemon import InProcessDaemon, daemon
 from tests.support.mailbox import MACHINE_WITHOUT_ID, MachineWithId, mail_home
 from tests.support.scripted_daemon import ScriptedDaemon
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable
-
-    from sot_tui.base.disk import Disk
-    from sot_tui.base.process_proof import SystemProcessInfo
-    from sot_tui.comm.home import CommHome
-
 
 MAIL = {"from": "web-desk", "to": "h", "text": "build is green", "broadcast": False}
 TWO_BOXES = """\

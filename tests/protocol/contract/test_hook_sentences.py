@@ -1,20 +1,15 @@
 """The rules for hooks and session start, including those that are newer than the golden cases."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
 
 from sot_tui.hooks import hook_events
 from sot_tui.identity import entry_updates, start as session_start
+from sot_tui.identity.start import SessionStartResult
 from tests.support.fake_session import FakeSession
 from tests.support.joined_session import KEY, MAIL, JoinedSession
-
-if TYPE_CHECKING:
-    from sot_tui.identity.start import SessionStartResult
 
 
 @pytest.fixture

@@ -1,7 +1,5 @@
 """The rules for identity, joining and leaving, with the exact text that each prints."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

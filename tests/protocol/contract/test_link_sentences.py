@@ -3,13 +3,13 @@
 See RT2-03 to RT2-08, and Links in docs/reference/socket.md.
 """
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import json
+from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import Any
 
 import pytest
 
@@ -17,10 +17,6 @@ from tests.protocol.contract.test_daemon_sentences import MAIL, boxes, home_at, 
 from tests.support.control_client import ControlClient, request, request_like_script
 from tests.support.in_process_daemon import InProcessDaemon, daemon
 from tests.support.polling import eventually
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator
-    from pathlib import Path
 
 pytestmark = pytest.mark.as_user
 

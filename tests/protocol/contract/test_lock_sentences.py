@@ -3,12 +3,11 @@
 The `ERROR: ` prefix that commands add was observed in the reference client.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import socket
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Iterator
+from pathlib import Path
 
 import pytest
 
@@ -28,10 +27,6 @@ from sot_tui.comm.registry_lock import (
     release_registry_lock,
 )
 from tests.support.fake_system import STALE_MOUNT, FakeMachine, FakeProcess, JumpingClock, MountedDisk
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-    from pathlib import Path
 
 HOLDER = ProcessRecord("box", "m1", "b1", "4026531836", "500", "77")
 NO_FIELDS = ProcessRecord("otherbox", "-", "-", "-", "4242", "-")

@@ -1,11 +1,10 @@
 """The rules for frames, cursors, filing, lock waits, reading and the result of a send."""
 
-from __future__ import annotations
-
 import fcntl
 import json
 import os
-from typing import TYPE_CHECKING
+from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 
@@ -13,15 +12,10 @@ from sot_tui.base.clock import SystemClock, format_timestamp
 from sot_tui.base.disk import Disk
 from sot_tui.client import routes
 from sot_tui.comm import cursor, frames, inbox, inbox_lock, mounts
+from sot_tui.comm.home import CommHome
 from sot_tui.comm.inbox import AppendFailed, InboxBusy, MessagesAppended, UnreadCount, UnreadMessageBatch
 from tests.support.fake_system import JumpingClock
 from tests.support.mailbox import TS, MachineWithId, mail_home
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
-
-    from sot_tui.comm.home import CommHome
 
 LINE = frames.encode_frame("b", "h", "beta", "hello", TS)
 NFS = "nfs4 server:/export"

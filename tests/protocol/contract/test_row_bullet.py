@@ -4,10 +4,10 @@
 `session-start` through the same cases against a scripted daemon, so that no verb escapes a rule.
 """
 
-from __future__ import annotations
-
 import json
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any
 
 import pytest
 
@@ -17,11 +17,7 @@ from tests.protocol.contract.test_row_sentences import FREE, HELD, NO_RULING
 from tests.support.fake_session import FakeSession
 from tests.support.scripted_daemon import TWO_ACCOUNTS, ScriptedDaemon
 
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-    from pathlib import Path
-
-    Act = Callable[[FakeSession], list[str]]
+type Act = Callable[[FakeSession], list[str]]
 
 ROW = "ws-9"
 SELF_FILE = "h\nrepo=alpha\nroot={root}\n"

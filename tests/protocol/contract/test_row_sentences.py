@@ -1,8 +1,8 @@
 """HLD-01: how joins and leaves treat a row's handle, against a scripted daemon that rules on each one."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any
 
 import pytest
 
@@ -10,10 +10,6 @@ from sot_tui.comm import names
 from sot_tui.identity import joining, start as session_start
 from tests.support.fake_session import FakeSession
 from tests.support.scripted_daemon import MISMATCH, TWO_ACCOUNTS, ScriptedDaemon
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-    from pathlib import Path
 
 ROW = "ws-9"
 HELD = {"error": "@h is held by a row", "code": "held_by_row", "held_by_row": "ws-5", "row": "ws-5"}

@@ -3,12 +3,11 @@
 The daemon is a scripted peer.
 """
 
-from __future__ import annotations
-
 import base64
 import json
+from collections.abc import Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
@@ -20,9 +19,6 @@ from sot_tui.spawn.spawning import SpawnRequest, TerminalCommandFailure, Termina
 from tests.support.fake_session import NOW, FakeSession
 from tests.support.fake_system import JumpingClock
 from tests.support.scripted_daemon import ScriptedDaemon
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 VERSION = {"daemon": {"app_version": "0.6.6", "protocol": 3, "host": "box-a"}, "clients": [], "disconnected": []}
 GONE = "FAILED: the registry could not be read; nothing was "

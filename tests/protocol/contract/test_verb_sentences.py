@@ -1,11 +1,10 @@
 """The exact output and exit code of each verb, as a session sees them."""
 
-from __future__ import annotations
-
 import json
 import os
+from collections.abc import Callable
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
@@ -16,9 +15,6 @@ from sot_tui.comm.home import CommHome
 from sot_tui.hooks import hook_events
 from sot_tui.hooks.hook_input import HookInput
 from sot_tui.identity import session_identity
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 UNVERIFIED = "FAILED -> {}: the registry could not be read, so identity @h is unverified; nothing was sent\n"
 

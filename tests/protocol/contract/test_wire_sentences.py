@@ -1,11 +1,10 @@
 """What a sender is told when a scripted daemon files, refuses or stays silent."""
 
-from __future__ import annotations
-
 import json
 import os
+from collections.abc import Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
@@ -14,13 +13,9 @@ from sot_tui.cli import dispatch
 from sot_tui.client import routes
 from sot_tui.client.client import NOT_LISTENING
 from sot_tui.client.routes import NO_DAEMON, NO_LOCK_HERE, SendFailure, SendSuccess
+from sot_tui.comm.home import CommHome
 from tests.support.mailbox import MACHINE_WITHOUT_ID, mail_home
 from tests.support.scripted_daemon import EVENT, MISMATCH, TWO_ACCOUNTS, ScriptedDaemon, line
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from sot_tui.comm.home import CommHome
 
 OK = {"ok": True}
 

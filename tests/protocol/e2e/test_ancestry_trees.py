@@ -4,28 +4,21 @@ Each tree is bash under other names: `node cli.js --x` is bash as `node`, which 
 lives in a pid namespace of its own, so that its top is the top and nothing above the tests counts.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import shlex
 import shutil
 import subprocess
 import sys
+from collections.abc import Callable
 from itertools import cycle, islice
-from typing import TYPE_CHECKING
 
 import pytest
 
 from sot_tui.comm.home import CommHome
 from sot_tui.fleet.planned import proposal_file
-from tests.support.e2e.cli_sandbox import COMMAND
+from tests.support.e2e.cli_sandbox import COMMAND, CliSandbox
 from tests.support.forking.preloaded import open_filled_stdin
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from tests.support.e2e.cli_sandbox import CliSandbox
 
 ROW = "ws-1"
 OTHER_UID = 65534

@@ -4,21 +4,14 @@ Other tests inject a failure and a crash at every step; only these see the flush
 on disk by the time the sender hears `filed`.
 """
 
-from __future__ import annotations
-
 import re
 import subprocess
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
-from tests.support.e2e.cli_sandbox import COMMAND
+from tests.support.e2e.cli_sandbox import COMMAND, CliSandbox
 from tests.support.programs import require_program
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from tests.support.e2e.cli_sandbox import CliSandbox
 
 pytestmark = pytest.mark.e2e
 _CALLS = "trace=openat,write,fsync,fdatasync,rename,renameat,renameat2,link,linkat,close"

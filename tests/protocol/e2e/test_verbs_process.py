@@ -1,7 +1,5 @@
 """The verbs as real processes: what a pipe gets, what a terminal gets, and what bad input gets."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

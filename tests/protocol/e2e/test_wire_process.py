@@ -1,22 +1,16 @@
 """The verbs that ask a daemon, as real processes: what they load, what they say, and a daemon that dies under them."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys
 import threading
+from collections.abc import Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
 
+from tests.support.e2e.cli_sandbox import CliSandbox
 from tests.support.scripted_daemon import ScriptedDaemon
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from tests.support.e2e.cli_sandbox import CliSandbox
 
 OK = {"ok": True}
 DEAR = frozenset({"socket", "subprocess", "tempfile", "asyncio", "tomllib", "selectors", "logging"})

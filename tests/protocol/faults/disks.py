@@ -5,17 +5,13 @@ is one call of a `Disk` method, reading or writing. `Crash` is not an `Exception
 a crash the disk performs no more operations, not even from a `finally` block, as if the process had died.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Callable
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from sot_tui.base.disk import Disk
 from tests.support.fake_system import FRESH_MOUNT
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 DISK_OPERATIONS = (
     "open", "read_all", "read_at", "size", "stat", "stat_following_links", "real_path", "is_on_local_mount", "listdir",

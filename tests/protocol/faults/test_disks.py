@@ -1,19 +1,14 @@
 """The disks that fail: what they say they do, they do."""
 
-from __future__ import annotations
-
 import errno
 import os
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
 from sot_tui.base.disk import Disk
 from tests.protocol.faults.disks import DISK_OPERATIONS, CountingDisk, CrashingDisk, FailingDisk, crashes, record_steps
 from tests.support.process_resources import list_open_files_below
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 pytestmark = pytest.mark.disk
 

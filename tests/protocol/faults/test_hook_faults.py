@@ -1,27 +1,22 @@
 """Hooks on a disk that fails or dies at any step: the turn goes on, no mail is lost, the registry stays whole."""
 
-from __future__ import annotations
-
 import errno
 import json
+from collections.abc import Callable
 from itertools import count
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
 from sot_tui.comm import registry_lock
+from sot_tui.comm.home import CommHome
 from sot_tui.hooks import hook_events, turn_end
 from sot_tui.identity import scratch
 from tests.protocol.faults.disks import CountingDisk, CrashingDisk, FailingDisk, crashes, record_steps
 from tests.support.joined_session import KEY, MAIL, JoinedSession, MachineWithId
 
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.comm.home import CommHome
-
-    Act = Callable[[CommHome], object]
+type Act = Callable[[CommHome], object]
 
 pytestmark = pytest.mark.disk
 

@@ -4,27 +4,20 @@ After any step: what was answered `filed` is there once and whole, what was refu
 shown, and the next filing leaves whole lines behind a dead writer's partial.
 """
 
-from __future__ import annotations
-
 import errno
 import os
-from typing import TYPE_CHECKING
+from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 
+from sot_tui.base.disk import Disk
 from sot_tui.comm import cursor, frames, inbox, inbox_pages, mounts
 from sot_tui.comm.home import CommHome
 from sot_tui.comm.inbox import AppendFailed, InboxReadFailed, MessagesAppended, UnreadMessageBatch
-from tests.protocol.faults.disks import CrashingDisk, FailingDisk, crashes, record_steps
+from tests.protocol.faults.disks import CountingDisk, CrashingDisk, FailingDisk, Step, crashes, record_steps
 from tests.support.fake_system import MountedDisk
 from tests.support.mailbox import TS, MachineWithId, mail_home
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
-
-    from sot_tui.base.disk import Disk
-    from tests.protocol.faults.disks import CountingDisk, Step
 
 pytestmark = pytest.mark.disk
 

@@ -5,17 +5,18 @@ never two holders, nobody alive loses the lock, and the next writers get through
 that dies while it reclaims a lock that names itself.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import tempfile
 from _thread import allocate_lock
+from collections.abc import Callable, Iterator
 from itertools import cycle, islice, product
-from typing import TYPE_CHECKING, NamedTuple
+from pathlib import Path
+from typing import NamedTuple
 
 import pytest
 
+from sot_tui.base.process_proof import ProcessRecord
 from sot_tui.comm import registry_lock
 from sot_tui.comm.home import CommHome
 from sot_tui.comm.registry_lock import (
@@ -28,12 +29,6 @@ from sot_tui.comm.registry_lock import (
 )
 from tests.protocol.faults.disks import CountingDisk, CrashingDisk, FailingDisk, crashes, record_steps
 from tests.support.fake_system import FakeMachine, FakeProcess, JumpingClock, MountedDisk
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-    from pathlib import Path
-
-    from sot_tui.base.process_proof import ProcessRecord
 
 pytestmark = pytest.mark.disk
 

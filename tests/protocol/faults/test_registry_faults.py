@@ -5,16 +5,15 @@ The invariants: the registry is the old one or the new one, whole, never absent 
 the next writer gets through.
 """
 
-from __future__ import annotations
-
 import errno
 import json
 import os
 import stat
 import tempfile
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import Any
 
 import pytest
 
@@ -29,10 +28,6 @@ from sot_tui.comm.registry import (
 )
 from tests.protocol.faults.disks import CountingDisk, CrashingDisk, FailingDisk, Step, crashes, record_steps
 from tests.support.fake_system import FakeMachine, JumpingClock, MountedDisk
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
 
 pytestmark = pytest.mark.disk
 

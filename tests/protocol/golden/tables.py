@@ -1,7 +1,5 @@
 """Loads the golden tables for unit tests. `rows("live")` returns the rows of `*-table-live.json`, in order."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

@@ -4,8 +4,6 @@ One test for each group of cases, so that they share the cores, and none is left
 case out, `verdicts.txt` says which clause or decision does, and in what ours then differs.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """The golden tables about mail, row by row through the functions: the hash of a line, and the unread count."""
 
-from __future__ import annotations
-
 import base64
 from typing import Any
 

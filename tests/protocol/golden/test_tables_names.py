@@ -1,7 +1,5 @@
 """The golden tables about names, work state and ancestries, row by row through the functions."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -5,8 +5,6 @@ marked as agreeing. A line gives the case's id, the rules or departures that set
 in which we differ from the recording. So no such case is skipped silently, and no new difference goes unnoticed.
 """
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 from typing import Any, NamedTuple

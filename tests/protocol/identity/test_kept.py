@@ -1,7 +1,5 @@
 """What is kept of a person's: closed to others, left out when they say so, and found again after a move."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import pwd

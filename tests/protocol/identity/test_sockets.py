@@ -1,15 +1,13 @@
 """Another account's socket gets no byte, and `doctor` advises to end nobody but who holds the lock."""
 
-from __future__ import annotations
-
 import json
 import os
 import socket
 import subprocess
 import sys
+from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
 
@@ -18,9 +16,6 @@ from sot_tui.client import daemon_lock, endpoints
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.notify import settings
 from tests.notify import ntfy
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 NOBODY = 65534
 

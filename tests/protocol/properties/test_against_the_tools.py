@@ -1,7 +1,5 @@
 """Frames, hashes and counts beside the commands `jq` and `cksum`: two implementations of one rule, pinned together."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 

@@ -6,24 +6,19 @@ shown. A foreign writer files without our lock and cuts back a line that a reade
 the reader steps back.
 """
 
-from __future__ import annotations
-
 import shutil
 import tempfile
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
 from hypothesis import settings, strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, rule, run_state_machine_as_test
 
+from sot_tui.base.disk import Disk
 from sot_tui.comm import cursor, frames, inbox, inbox_pages
 from sot_tui.comm.home import CommHome
 from tests.protocol.faults.disks import Crash, CrashingDisk, FailingDisk
 from tests.support.mailbox import TS, MachineWithId, mail_home
-
-if TYPE_CHECKING:
-    from sot_tui.base.disk import Disk
 
 pytestmark = pytest.mark.mail
 

@@ -1,7 +1,5 @@
 """Where the lines past a cursor lie: found in blocks of any size, it is what the whole inbox at once would say."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,17 +1,12 @@
 """What the answers of the linked boxes come to, for any of them in any order; and the pauses of a link that is lost."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Sequence
 
 import pytest
 from hypothesis import given, strategies as st
 
 from sot_tui.client import links
 from sot_tui.client.links import LinkDeliveryRefused, LinkDeliveryTimedOut, LinkStatus, MessageDeliveredOverLink
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
 
 HOSTS = st.sampled_from(["lab", "desk", "wing"])
 REFUSALS = st.builds(

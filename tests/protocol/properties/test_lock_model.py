@@ -5,15 +5,14 @@ process dies, another one makes a whole try of its own, a machine restarts, a pi
 living process is inside; the lock of whoever is inside stays; whoever is alive is never reclaimed.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import shutil
 import tempfile
 from _thread import allocate_lock
+from collections.abc import Callable
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from hypothesis import HealthCheck, settings, strategies as st
@@ -33,9 +32,6 @@ from sot_tui.comm.registry_lock import (
 )
 from tests.protocol.faults.disks import CountingDisk, Crash, Step
 from tests.support.fake_system import FakeMachine, FakeProcess, JumpingClock
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 pytestmark = pytest.mark.lock
 

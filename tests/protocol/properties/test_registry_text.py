@@ -1,7 +1,5 @@
 """Any registry, read and written by any sequence of changes, stays what a plain dict would be."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -1,13 +1,13 @@
 """Whatever a client writes, the daemon answers the next one: any bytes, any cuts, frames that are almost right."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os
 import socket
 import threading
-from typing import TYPE_CHECKING, Any
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
 
 import pytest
 from hypothesis import strategies as st
@@ -16,10 +16,6 @@ from tests.support.control_client import DEADLINE_S, hello, request
 from tests.support.examples import given_few_or_many
 from tests.support.in_process_daemon import InProcessDaemon, daemon
 from tests.support.mailbox import mail_home
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
 
 pytestmark = pytest.mark.bytes
 

@@ -1,7 +1,5 @@
 """The wire's frames under all inputs: what is written is read back, however it is cut; no bytes break the reader."""
 
-from __future__ import annotations
-
 import json
 from itertools import pairwise
 

@@ -1,25 +1,19 @@
 """Two real processes at the registry lock, each stopped at a named point: a race that comes out the same each time."""
 
-from __future__ import annotations
-
 import os
 import re
 import time
-from typing import TYPE_CHECKING
+from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 
 from sot_tui.base.process_proof import SystemProcessInfo, build_record_for_this_process
 from sot_tui.comm import registry_lock
+from sot_tui.comm.home import CommHome
 from sot_tui.comm.lock_files import LockFileState
 from sot_tui.comm.lock_inspection import inspect_lock
 from tests.support.lock_process import LockProcess, make_reclaimable_home
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
-
-    from sot_tui.comm.home import CommHome
 
 pytestmark = pytest.mark.lock
 

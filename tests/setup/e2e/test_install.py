@@ -1,7 +1,5 @@
 """The scripts as sessions run them: by their name, from the comm home's `bin/`, with this client on the box or not."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from pathlib import Path

@@ -1,15 +1,11 @@
 """`sot-tui service`, as a person runs it: it writes one file, removes that one, and says the next command."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
 
-if TYPE_CHECKING:
-    from tests.support.e2e.cli_sandbox import CliSandbox
+from tests.support.e2e.cli_sandbox import CliSandbox
 
 pytestmark = pytest.mark.e2e
 

@@ -1,11 +1,9 @@
 """The doctor's judgements, as tables: what was found, how bad it is, and the next step as a command."""
 
-from __future__ import annotations
-
 import errno
 import stat
 import subprocess
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
@@ -37,9 +35,6 @@ from sot_tui.setup.doctor.terminal_checks import TerminalCapabilities
 from sot_tui.setup.scripts import SCRIPTS, ScriptsInspectionResult, ScriptsInstallState
 from sot_tui.setup.tmux_clipboard import EnclosingTmux
 from tests.support.fake_system import FakeMachine
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 OK = FindingLevel.OK
 WARN = FindingLevel.WARN

@@ -1,7 +1,5 @@
 """The scripts of the comm home: what an install writes, what it leaves alone, and what a death on the way leaves."""
 
-from __future__ import annotations
-
 import errno
 import os
 import stat

@@ -1,7 +1,5 @@
 """The service file of the daemon: what is in it, whose it is, and what the doctor makes of one."""
 
-from __future__ import annotations
-
 import os
 import plistlib
 import subprocess

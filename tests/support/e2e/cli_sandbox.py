@@ -1,7 +1,5 @@
 """Runs real `sot-tui` commands against a temporary comm home."""
 
-from __future__ import annotations
-
 import json
 import os
 import pty

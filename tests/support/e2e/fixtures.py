@@ -1,19 +1,13 @@
 """Fixtures shared by the end-to-end tests."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Iterator
+from pathlib import Path
 
 import pytest
 
 from tests.support.e2e.cli_sandbox import CliSandbox
 from tests.support.e2e.terminal import Terminal
 from tests.support.machine import machine
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-    from pathlib import Path
-
 
 __all__ = ["machine"]
 

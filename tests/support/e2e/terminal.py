@@ -1,17 +1,15 @@
 """Runs the dashboard in a real terminal: a pane of a private tmux server."""
 
-from __future__ import annotations
-
 import os
 import re
 import shlex
 import signal
 import subprocess
 import time
+from collections.abc import Callable
 from contextlib import suppress
 from itertools import islice
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
 from rich.cells import cell_len
@@ -27,9 +25,6 @@ from sot_tui.screens.terminals.question import READ_SECS
 from sot_tui.screens.widgets.lines import CLICK_GRACE_SECS
 from tests.support.forking import dashboard as forked_dashboard
 from tests.support.programs import QUOTED_PYTHON, require_program
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 DEADLINE_SECS = float(os.environ.get("TEST_DEADLINE_SECS", "60"))
 """How long to wait for a condition. This only ends a hung test."""

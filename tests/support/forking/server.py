@@ -35,7 +35,6 @@ MAIN_MODULES = (
 )
 MAX_REQUEST_BYTES = 100_000
 _LATE_LIBRARIES = ("watchfiles",)
-_COMMAND_PACKAGES = ("base", "comm", "agents", "wire", "work", "fleet", "caller", "setup", "hooks", "notify", "verbs")
 _PR_SET_NAME = 15
 _PR_SET_MM = 35
 _PR_SET_MM_MAP = 14
@@ -77,12 +76,11 @@ def _import_commands_and_daemon():
     preload.import_reachable_modules = functools.cache(preload.import_reachable_modules)  # a fork need not search again
     for module in ("sot_tui.engine.daemon.foreground", *MAIN_MODULES):
         preload.import_reachable_modules(module)
-    package = Path(importlib.import_module("sot_tui.sotd").__file__).parent
-    for file in (
-        package / "cli/dispatch.py",
-        *(f for name in _COMMAND_PACKAGES for f in (package / name).rglob("[a-z]*.py")),
-    ):
-        importlib.import_module(".".join(file.relative_to(package.parent).with_suffix("").parts))
+    from sot_tui.cli import dispatch
+
+    for verb in dispatch.VERBS.keys() - dispatch.EXTERNAL_MODULES.keys():
+        importlib.import_module(dispatch.subcommand_module_name(verb))
+    preload.import_reachable_modules("sot_tui.cli.startup")
     importlib.import_module("tests.support.forking.process")
 
 

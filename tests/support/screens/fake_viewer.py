@@ -1,19 +1,12 @@
 """A fake terminal viewer, which feeds given bytes to the real emulator and needs no process."""
 
-from __future__ import annotations
-
 import json
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Iterable
 
-from sot_tui.engine.client import KeyPress, ScrollbackPage, TerminalSnapshot
+from sot_tui.engine.client import KeyPress, MouseInput, ScrollbackPage, TerminalSnapshot
 from sot_tui.engine.terminals.capsule.capsule_client import CapsuleStatus
 from sot_tui.wake.terminal import TerminalEmulator
 from tests.terminals.unit.wake.test_terminal_recordings import FOLDER
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
-
-    from sot_tui.engine.client import MouseInput
 
 
 class FakeViewer:

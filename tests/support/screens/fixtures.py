@@ -3,23 +3,17 @@
 They are stored in the top-level `snapshots/<test module>/`.
 """
 
-from __future__ import annotations
-
 import re
 import time
+from collections.abc import Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
+from syrupy.assertion import SnapshotAssertion
 from syrupy.extensions.single_file import SingleFileSnapshotExtension, WriteMode
+from syrupy.location import PyTestLocation
 
 from tests.support.screens.pilot import patient_pilot
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from syrupy.assertion import SnapshotAssertion
-    from syrupy.location import PyTestLocation
 
 __all__ = ["patient_pilot"]
 

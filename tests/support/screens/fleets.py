@@ -1,12 +1,11 @@
 """Hard-coded dashboard data, and a fake client that serves it without an engine, so that snapshots are reproducible."""
 
-from __future__ import annotations
-
 import asyncio
 import os
+from collections.abc import Callable
 from dataclasses import replace
 from types import MappingProxyType
-from typing import TYPE_CHECKING, Any, cast
+from typing import Any, cast
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.process_proof import ProcessRecord
@@ -81,9 +80,6 @@ from sot_tui.fleet.values.registry import RegistryEntry, RegistryReadResult, Reg
 from sot_tui.fleet.values.registry_lock import RegistryLockPhase, RegistryLockState
 from sot_tui.fleet.values.states import State
 from sot_tui.fleet.values.terminals import RowSnapshot
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 NOW = 1_780_000_000.0
 """The current time in every snapshot."""

@@ -1,25 +1,19 @@
 """Helpers for the mail screens' tests: deliver real messages, open an inbox, and read the screen and the files."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 from textual.events import Key
 from textual.widgets import TextArea
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.comm import frames, inbox
+from sot_tui.comm.home import CommHome
 from sot_tui.screens.mail.compose import ComposeScreen
 from sot_tui.screens.mail.screen import MessagesScreen
 from sot_tui.screens.widgets.lines import LineList
 from sot_tui.screens.widgets.reader import TextViewer
 from tests.support.polling import read_json_lines
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from sot_tui.comm.home import CommHome
-    from tests.support.screens.real_engine import OpenDashboard
+from tests.support.screens.real_engine import OpenDashboard
 
 IDLE: dict[str, object] = {"state": "idle"}
 STALE: dict[str, object] = {"state": "idle", "last_seen": "2001-01-01T00:00:00Z"}

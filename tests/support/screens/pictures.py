@@ -1,26 +1,19 @@
 """Snapshot testing for screens: open the dashboard on fixed data at a size and theme, press keys, and compare."""
 
-from __future__ import annotations
-
+from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
-from typing import TYPE_CHECKING
 
 import pytest
+from syrupy.assertion import SnapshotAssertion
+from textual.pilot import Pilot
 from textual.widgets import Input, TextArea
 
+from sot_tui.fleet.values.fleet import Fleet
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.glyphs import AsciiFilter
 from tests.support.screens.fleets import FakeClient
 from tests.support.screens.pilot import render_screen_lines, settle
 from tests.support.screens.real_engine import OpenDashboard
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable
-
-    from syrupy.assertion import SnapshotAssertion
-    from textual.pilot import Pilot
-
-    from sot_tui.fleet.values.fleet import Fleet
 
 Size = tuple[int, int]
 SIZES = pytest.mark.parametrize("size", [(80, 24), (120, 40), (50, 20)], ids=["80x24", "120x40", "50x20"])

@@ -4,8 +4,6 @@ By default the pilot guesses from this process's CPU use, which is unreliable on
 the app has no pending work and the engine's threads have replied.
 """
 
-from __future__ import annotations
-
 import asyncio
 import functools
 import math

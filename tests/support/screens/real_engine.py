@@ -1,17 +1,18 @@
 """Opens the dashboard on a real engine and comm home, for the tests of the screens' behaviour."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import subprocess
 import sys
 import time
+from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import asynccontextmanager, nullcontext
-from typing import TYPE_CHECKING, NamedTuple
+from pathlib import Path
+from typing import NamedTuple
 from unittest.mock import patch
 
 from textual.css.query import NoMatches
+from textual.pilot import Pilot
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.comm import registry
@@ -22,6 +23,7 @@ from sot_tui.engine.service import Engine
 from sot_tui.engine.terminals.row import Row
 from sot_tui.engine.terminals.store import TerminalRecordStore
 from sot_tui.engine.window.connection import EngineConnection
+from sot_tui.fleet.values.fleet import Fleet
 from sot_tui.screens.actions import format_key
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs import yes_no
@@ -31,14 +33,6 @@ from sot_tui.screens.widgets import lines as the_lines
 from sot_tui.screens.widgets.lines import LineList
 from tests.support.polling import eventually
 from tests.support.screens.pilot import render_screen_lines
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable, Mapping
-    from pathlib import Path
-
-    from textual.pilot import Pilot
-
-    from sot_tui.fleet.values.fleet import Fleet
 
 HOST = "box"
 DEADLINE_SECS = float(os.environ.get("TEST_DEADLINE_SECS", "60"))

@@ -1,15 +1,13 @@
 """The demo: real sessions at work, a lock that a person can recover, and nothing left behind, whatever ends it."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import signal
 import subprocess
 import sys
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
 
@@ -17,9 +15,6 @@ from sot_tui.comm import frames, inbox, lock_inspection
 from sot_tui.comm.home import CommHome
 from tests.support.e2e.terminal import Terminal
 from tests.support.polling import until
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
 
 pytestmark = pytest.mark.e2e
 

@@ -1,7 +1,5 @@
 """Every step of the README works in the demo, whatever the user has tried before it."""
 
-from __future__ import annotations
-
 import shlex
 import subprocess
 import sys

@@ -5,22 +5,18 @@ Each cell is a process, most of them forks (`tests/support/forking`).
 What is particular to one verb stands in that verb's own tests.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 import pytest
 
 from sot_tui.cli import dispatch
 from tests.support.e2e.cli_sandbox import COMMAND, CliSandbox
 from tests.support.forking import preloaded
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 pytestmark = pytest.mark.e2e
 

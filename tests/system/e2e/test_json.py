@@ -1,7 +1,5 @@
 """`--json`, and the commands that say what is: strict JSON, every key documented, nothing foreign let through."""
 
-from __future__ import annotations
-
 import json
 import os
 import re
@@ -10,20 +8,17 @@ import subprocess
 import sys
 import time
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.jsonline import decode_strict_json
 from sot_tui.comm.home import CommHome
-from tests.support.e2e.cli_sandbox import COMMAND
+from tests.support.e2e.cli_sandbox import COMMAND, CliSandbox
 from tests.support.isolation import SYSTEM_PATH
 from tests.support.programs import QUOTED_COMMAND
 from tests.support.screens.real_engine import hold_lock, kill
-
-if TYPE_CHECKING:
-    from tests.support.e2e.cli_sandbox import CliSandbox
 
 pytestmark = pytest.mark.e2e
 

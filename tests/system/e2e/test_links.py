@@ -1,7 +1,5 @@
 """`make install`: the commands on the person's search path, and nothing of anybody else's touched."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

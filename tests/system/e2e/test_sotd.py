@@ -1,7 +1,5 @@
 """The daemon's own command, as scripts and service managers start it: real processes, pipes, signals and verbs."""
 
-from __future__ import annotations
-
 import fcntl
 import json
 import os
@@ -11,9 +9,9 @@ import socket
 import subprocess
 import sys
 import time
+from collections.abc import Iterator
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
 
@@ -22,14 +20,10 @@ from sot_tui.client.client import NOT_LISTENING
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.daemon import foreground
 from tests.support.control_client import hello, request
+from tests.support.e2e.cli_sandbox import CliSandbox
 from tests.support.forking import preloaded
 from tests.support.polling import until
 from tests.system.test_imports import HEAVY
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from tests.support.e2e.cli_sandbox import CliSandbox
 
 pytestmark = pytest.mark.e2e
 

@@ -3,8 +3,6 @@
 A failing input is saved in `.hypothesis/fuzz/TARGET`. Add it to the target's seeds once the bug is fixed.
 """
 
-from __future__ import annotations
-
 import argparse
 import re
 from pathlib import Path

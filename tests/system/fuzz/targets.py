@@ -4,12 +4,11 @@ Both Hypothesis (`test_targets.py`) and the coverage-guided fuzzer (`python -m t
 are complete, realistic inputs, and inputs that once exposed a bug.
 """
 
-from __future__ import annotations
-
 import errno
 import json
+from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from sot_tui.base import config, jsonline
 from sot_tui.base.disk import Disk
@@ -27,9 +26,6 @@ from sot_tui.wake.terminal import ScreenSnapshot, TerminalEmulator
 from tests.notify.sample_events import IDLE, PERMISSION_REQUEST, PI_TURN, STOP, fields, line
 from tests.support.control_client import hello, request
 from tests.support.fake_system import JumpingClock
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
 
 DATA = Path(__file__).parents[2] / "data"
 

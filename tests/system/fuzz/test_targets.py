@@ -1,7 +1,5 @@
 """Any bytes at any reader: whole inputs with pieces put into them, for each reader of the table."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import time

@@ -1,7 +1,5 @@
 """Configures each real agent as for a returning user, and points it at a fake API."""
 
-from __future__ import annotations
-
 import json
 from contextlib import ExitStack
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """Fixtures for the tests that run real agents against a fake API."""
 
-from __future__ import annotations
-
 import time
 
 import pytest

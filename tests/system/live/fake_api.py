@@ -4,23 +4,19 @@ It implements as much of the Messages, Responses and Gemini APIs as an agent nee
 with a tool call, whose result then gets the short reply. It needs no API key.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import threading
 import time
 import uuid
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from typing import TYPE_CHECKING, Any, NamedTuple, Self
+from io import BufferedIOBase
+from types import TracebackType
+from typing import Any, NamedTuple, Self
 
 from tests.system.live.usage_plan import UsagePlan
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-    from io import BufferedIOBase
-    from types import TracebackType
 
 REPLY = "Hello from the stand-in."
 

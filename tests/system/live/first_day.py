@@ -3,8 +3,6 @@
 `NewUser` has a method for each thing that a user does. The methods only press keys and read the screen.
 """
 
-from __future__ import annotations
-
 import os
 import shlex
 import shutil

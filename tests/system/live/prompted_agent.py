@@ -1,7 +1,5 @@
 """Sends prompts to a real agent, and reads which prompts its fake API has received."""
 
-from __future__ import annotations
-
 import re
 import time
 

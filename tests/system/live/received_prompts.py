@@ -1,7 +1,5 @@
 """Extracts the user's prompts from the requests that the fake API has received."""
 
-from __future__ import annotations
-
 import re
 
 _FRAME = re.compile(r"(?s)\A.*</current_datetime>\n\n")

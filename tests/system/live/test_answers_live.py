@@ -1,7 +1,5 @@
 """Real agents answered through their doors, in plain terminals and in rows."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

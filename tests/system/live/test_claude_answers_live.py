@@ -3,8 +3,6 @@
 The places are one of our terminals, a pane of tmux, and a terminal whose screen cannot be read.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """Each answer to the real Codex, given here and in its own dialog. Both must make it do the same, expected thing."""
 
-from __future__ import annotations
-
 import itertools
 import json
 import re

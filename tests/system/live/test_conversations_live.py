@@ -1,7 +1,5 @@
 """Real conversations, four in one folder: found, taken up and forked by the keys of a dashboard in a terminal."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 

@@ -1,7 +1,5 @@
 """Real agents and the dashboard in a real terminal: everything is done by a person's keys."""
 
-from __future__ import annotations
-
 import json
 import time
 

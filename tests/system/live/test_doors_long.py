@@ -1,7 +1,5 @@
 """The doors of real agents, many times over. `SOT_TEST_ROUNDS` multiplies the rounds; the figures are printed (-rP)."""
 
-from __future__ import annotations
-
 import os
 import random
 import statistics

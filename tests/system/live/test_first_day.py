@@ -3,8 +3,6 @@
 To extend it, give `NewUser` a method for the new action and add a step to the story.
 """
 
-from __future__ import annotations
-
 import sys
 
 import pytest

@@ -1,7 +1,5 @@
 """Real agents told of their mail without a key."""
 
-from __future__ import annotations
-
 import json
 import time
 

@@ -1,7 +1,5 @@
 """The installed Claude Code runs the notifier's hooks as an install puts them: one turn, one push: `make live`."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

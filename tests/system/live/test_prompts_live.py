@@ -1,7 +1,5 @@
 """Prompts and their queue, with real Claude Code and Codex."""
 
-from __future__ import annotations
-
 import json
 import os
 import random

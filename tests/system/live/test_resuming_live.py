@@ -1,7 +1,5 @@
 """Real agents, started as "a command": Ctrl+Z, and what a resume after a killed terminal restores."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

@@ -1,7 +1,5 @@
 """Real agents in rows, against a stand-in for their API; in each situation the list is asked."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

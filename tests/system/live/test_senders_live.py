@@ -1,7 +1,5 @@
 """The texts by which we tell another agent's message from the user's prompt, as the real agents send them."""
 
-from __future__ import annotations
-
 import json
 from functools import reduce
 

@@ -1,7 +1,5 @@
 """Each situation of a turn, for Claude Code and Codex, in our terminals and in plain tmux, with and without set-up."""
 
-from __future__ import annotations
-
 import os
 import time
 

@@ -1,7 +1,5 @@
 """Real agents in plain terminals: in the list with no set-up, and true to the others once they have joined."""
 
-from __future__ import annotations
-
 import os
 import signal
 import time

@@ -1,7 +1,5 @@
 """Prompts typed into each real agent: what its API receives, and how its queue behaves."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shutil

@@ -10,8 +10,6 @@ the logged entry and exit times afterwards. The product gets a fake wall clock t
 the real clock is shared with the rest of the machine.
 """
 
-from __future__ import annotations
-
 import fcntl
 import json
 import os
@@ -21,8 +19,9 @@ import subprocess
 import sys
 import time
 import traceback
+from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from sot_tui.base.clock import SystemClock
 from sot_tui.base.disk import Disk
@@ -31,9 +30,6 @@ from sot_tui.comm.home import CommHome
 from sot_tui.comm.registry import Registry, RegistryLockTimeout, RegistryWriteSucceeded, update_registry_while_locked
 from sot_tui.comm.registry_lock import LockNotAcquired, acquire_registry_lock, release_registry_lock
 from tests.protocol.faults.disks import CountingDisk, Step
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 WRITER_COUNT = 3
 """How many processes write concurrently after each death."""

@@ -4,8 +4,6 @@ It uses the product as an agent's session does. Results go to a journal line by 
 The checker in test_filing.py reads the journals and inboxes, and shares no code with this program.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import random

@@ -6,8 +6,6 @@ Each write increments this process's own counter and a shared one, and is report
 lock holder's pid. Finding another live pid there means that two processes held the lock at once.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 from contextlib import suppress

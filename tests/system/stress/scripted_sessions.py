@@ -3,13 +3,13 @@
 The whole-machine stress tests share this. Each test defines its own sequence of events and its own assertions.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re
 import subprocess
-from typing import TYPE_CHECKING, Any, NamedTuple
+from collections.abc import Callable, Mapping
+from pathlib import Path
+from typing import Any, NamedTuple
 
 from sot_tui.comm import inbox
 from sot_tui.comm.home import CommHome
@@ -18,10 +18,6 @@ from tests.support.e2e.cli_sandbox import COMMAND
 from tests.support.forking import preloaded
 from tests.support.polling import read_json_lines
 from tests.support.screens.real_engine import put_entries
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-    from pathlib import Path
 
 WAKE_KEYS = WAKE_LINE + "\r"
 """The only input that sot-tui ever types unprompted, once for each wake."""

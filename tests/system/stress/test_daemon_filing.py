@@ -1,7 +1,5 @@
 """Clients that file through a daemon which is killed again and again: what was answered ok is there, and there once."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

@@ -6,8 +6,6 @@ processes, the files, what the agents were typed, and what the topic was sent. W
 seed, which is told with what befell whom.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import os
@@ -19,18 +17,19 @@ import subprocess
 import sys
 import time
 from collections import Counter
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
 from threading import Lock
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 import pytest
 
 from sot_tui.comm.home import CommHome, ensure_comm_home
 from tests.dashboard.e2e.test_many_windows import asked
-from tests.notify.ntfy import serving
+from tests.notify.ntfy import ScriptedNtfy, serving
 from tests.support.control_client import hello, request
 from tests.support.e2e.cli_sandbox import COMMAND
 from tests.support.polling import until
@@ -38,11 +37,6 @@ from tests.support.screens.real_engine import put_entries
 from tests.system.stress.scripted_sessions import BUDGET_SECS, DRAFT, ERASE_DRAFT, WAKE_KEYS, ScriptedSessions
 from tests.terminals.rows.real_rows import install_scripted_agents, kill_capsules_under
 from tests.terminals.rows.test_kills import Daemon, child_of, kill, zombies_of
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-
-    from tests.notify.ntfy import ScriptedNtfy
 
 pytestmark = [pytest.mark.daemon, pytest.mark.stress]
 

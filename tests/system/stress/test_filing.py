@@ -5,8 +5,6 @@ twice or left out; and the next filing cuts a dead writer's partial. Two detecto
 judge it: one reads the inbox files, the other what the polls have shown.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

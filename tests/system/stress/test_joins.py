@@ -1,7 +1,5 @@
 """Many sessions that join one comm home at once."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -4,8 +4,6 @@ A real hub, a real link, a process in the place of ssh that is killed at any mom
 there; what may still be filed is there once or not at all (RES-04, RT2-04).
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os
@@ -16,18 +14,16 @@ from contextlib import suppress
 from functools import partial
 from itertools import count
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
+from sot_tui.comm.home import CommHome
 from tests.protocol.contract.test_daemon_sentences import boxes, home_at, live
 from tests.support.control_client import request_like_script
 from tests.support.in_process_daemon import daemon
 from tests.support.polling import eventually
 from tests.system.unit.engine.test_link import Kept, kept, put_in_the_place_of_ssh
-
-if TYPE_CHECKING:
-    from sot_tui.comm.home import CommHome
 
 pytestmark = [pytest.mark.mail, pytest.mark.stress]
 

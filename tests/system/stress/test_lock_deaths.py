@@ -5,8 +5,6 @@ frozen holder, one in another pid namespace, one on another machine, one whose r
 inside and no write is lost.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess
@@ -15,19 +13,17 @@ from collections import Counter
 from contextlib import ExitStack
 from itertools import pairwise
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
 from sot_tui.base.process_proof import ProcessRecord, SystemProcessInfo, build_record_for_this_process
+from sot_tui.comm.home import CommHome
 from sot_tui.comm.lock_files import LockFileState
 from sot_tui.comm.lock_inspection import inspect_lock
 from tests.support.lock_process import NEW_PID_NAMESPACE, LockProcess, make_reclaimable_home
 from tests.support.oracles import file_version
 from tests.system.stress.dying_lock_holders import WRITER_COUNT
-
-if TYPE_CHECKING:
-    from sot_tui.comm.home import CommHome
 
 pytestmark = [pytest.mark.lock, pytest.mark.stress]
 

@@ -1,7 +1,5 @@
 """Many real processes that write one registry at once, some of them killed: nothing is lost, nobody meets another."""
 
-from __future__ import annotations
-
 import json
 import os
 import random

@@ -4,8 +4,6 @@ The other side is `second_writer.sh`, written from the protocol's rules with the
 both did is judged here from the files and from what each noted, by code that is neither's.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import random
@@ -14,22 +12,19 @@ import shutil
 import stat
 import subprocess
 import time
+from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.race_points import set_race_point_listener
 from sot_tui.comm import frames, inbox, mounts
+from sot_tui.comm.home import CommHome
 from sot_tui.comm.registry import Registry, RegistryLockTimeout, RegistryWriteSucceeded, update_registry
 from tests.support.lock_process import make_reclaimable_home
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from sot_tui.comm.home import CommHome
 
 SCRIPT = Path(__file__).with_name("second_writer.sh")
 TOOLS = ("bash", "jq", "perl", "flock", "link")

@@ -5,20 +5,15 @@ that stood is lost, and when there is room again everything goes on by itself. M
 told in the kernel's own words.
 """
 
-from __future__ import annotations
-
 import json
 import subprocess
 from collections import Counter
-from typing import TYPE_CHECKING
+from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 
 from tests.support.e2e.cli_sandbox import CliSandbox
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
 
 pytestmark = [pytest.mark.disk, pytest.mark.stress]
 SIZE_KIB = 1024

@@ -5,8 +5,6 @@ message is polled, each wake is one line, each turn is pushed once. Memory, desc
 the memory of the capsules, are no more in the last quarter than in the second.
 """
 
-from __future__ import annotations
-
 import os
 import random
 import re
@@ -18,18 +16,15 @@ from collections import Counter
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 import pytest
 
 from tests.dashboard.e2e.test_many_windows import SOTD, asked
-from tests.notify.ntfy import serving
+from tests.notify.ntfy import ScriptedNtfy, serving
 from tests.support.polling import until
 from tests.system.stress.scripted_sessions import BUDGET_SECS, WAKE_KEYS, ScriptedSessions
 from tests.terminals.rows.real_rows import install_scripted_agents, kill_capsules_under
-
-if TYPE_CHECKING:
-    from tests.notify.ntfy import ScriptedNtfy
 
 pytestmark = [pytest.mark.soak, pytest.mark.stress]
 MAIL_SECS = 0.5

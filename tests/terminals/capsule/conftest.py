@@ -1,17 +1,12 @@
 """Fixtures for tests of real capsule processes, which run in temporary folders and are killed afterwards."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 
 from tests.support.forking.preloaded import forked_subprocesses
 from tests.terminals.capsule.process import CapsuleRow
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
 
 __all__ = ["forked_subprocesses"]
 

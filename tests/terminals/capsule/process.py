@@ -1,7 +1,5 @@
 """Starts a capsule (the process that owns an agent's terminal) as the engine does, and talks to its socket."""
 
-from __future__ import annotations
-
 import base64
 import json
 import os
@@ -11,17 +9,15 @@ import subprocess
 import sys
 import time
 import uuid
+from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
 from sot_tui.engine.terminals.capsule import capsule_protocol, run_folder
 from tests.support.polling import until
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
 
 DEADLINE_S = 60.0
 

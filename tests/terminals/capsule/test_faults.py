@@ -1,7 +1,5 @@
 """What goes wrong inside and around a capsule, and what it costs: never the agent."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os
@@ -15,7 +13,6 @@ import sys
 import time
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
 
@@ -23,10 +20,7 @@ from sot_tui.base.disk import Disk
 from sot_tui.engine.terminals.capsule import capsule_start, run_folder
 from sot_tui.engine.terminals.capsule.main import EXIT_ROW_LOCKED
 from tests.support.polling import until
-from tests.terminals.capsule.process import CapsuleConnection, alive, new_run_id
-
-if TYPE_CHECKING:
-    from tests.terminals.capsule.process import CapsuleRow
+from tests.terminals.capsule.process import CapsuleConnection, CapsuleRow, alive, new_run_id
 
 pytestmark = [pytest.mark.e2e, pytest.mark.daemon]
 

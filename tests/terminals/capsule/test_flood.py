@@ -1,21 +1,16 @@
 """A flood in one row: its memory stays flat, its lag is told, and whoever types or looks is served all the same."""
 
-from __future__ import annotations
-
 import os
 import sys
 import time
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
 
 from sot_tui.engine.terminals.capsule.agent_process import READ_BYTES
 from sot_tui.engine.terminals.capsule.emulation import LAG_LIMIT
 from tests.support.polling import until
-
-if TYPE_CHECKING:
-    from tests.terminals.capsule.process import CapsuleRow
+from tests.terminals.capsule.process import CapsuleRow
 
 pytestmark = [pytest.mark.e2e, pytest.mark.stress, pytest.mark.daemon]
 

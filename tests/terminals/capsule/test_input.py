@@ -1,19 +1,14 @@
 """What is typed reaches the agent as its terminal's modes want it, and never waits for an agent that does not read."""
 
-from __future__ import annotations
-
 import os
 import sys
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
 
 from sot_tui.engine.terminals.capsule import capsule_protocol, run_folder
 from tests.support.polling import until
-
-if TYPE_CHECKING:
-    from tests.terminals.capsule.process import CapsuleConnection, CapsuleRow
+from tests.terminals.capsule.process import CapsuleConnection, CapsuleRow
 
 pytestmark = [pytest.mark.e2e, pytest.mark.usefixtures("forked_subprocesses")]
 

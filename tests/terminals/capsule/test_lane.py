@@ -1,7 +1,5 @@
 """The lane: who may speak, what is answered, and that no viewer, however it behaves, costs the agent anything."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import json
@@ -10,8 +8,9 @@ import random
 import socket
 import struct
 import sys
+from collections.abc import AsyncIterator, Callable
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
@@ -19,12 +18,7 @@ from sot_tui.engine.terminals.capsule import capsule_protocol, capsule_server
 from sot_tui.engine.terminals.capsule.capsule_client import CapsuleClient, CapsuleUnreachable, CapsuleVersionMismatch
 from sot_tui.engine.terminals.terminal_values import KeyPress, MouseInput
 from tests.support.polling import until
-from tests.terminals.capsule.process import CapsuleConnection, alive
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable
-
-    from tests.terminals.capsule.process import CapsuleRow
+from tests.terminals.capsule.process import CapsuleConnection, CapsuleRow, alive
 
 pytestmark = [pytest.mark.e2e, pytest.mark.usefixtures("forked_subprocesses")]
 

@@ -1,7 +1,5 @@
 """A capsule's life: how it comes up, what its agent is given, and the ways in which either of them ends."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal
@@ -9,8 +7,8 @@ import socket
 import subprocess
 import sys
 import time
+from collections.abc import Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
 
@@ -24,9 +22,6 @@ from sot_tui.engine.terminals.capsule.main import EXIT_REFUSED, EXIT_ROW_LOCKED
 from sot_tui.identity import ancestry
 from tests.support.polling import until
 from tests.terminals.capsule.process import CapsuleRow, alive, new_run_id
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 pytestmark = pytest.mark.e2e
 

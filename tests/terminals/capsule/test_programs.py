@@ -1,11 +1,9 @@
 """Real programs in a real row: what the capsule shows equals what tmux shows for the very same bytes."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 import pytest
 
@@ -14,9 +12,7 @@ from sot_tui.engine.terminals.capsule import capsule_protocol, run_folder
 from tests.support.oracles import RESET_SEQUENCE, Tmux, capture_screen
 from tests.support.polling import read_json_lines, until
 from tests.support.programs import require_program
-
-if TYPE_CHECKING:
-    from tests.terminals.capsule.process import CapsuleConnection, CapsuleRow
+from tests.terminals.capsule.process import CapsuleConnection, CapsuleRow
 
 pytestmark = [pytest.mark.e2e, pytest.mark.usefixtures("forked_subprocesses")]
 

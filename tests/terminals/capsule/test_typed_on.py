@@ -1,18 +1,14 @@
 """What is typed on a screen that was seen is typed on that screen, or not at all."""
 
-from __future__ import annotations
-
 import base64
 import sys
 import time
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
 from tests.support.polling import until
-
-if TYPE_CHECKING:
-    from tests.terminals.capsule.process import CapsuleConnection, CapsuleRow
+from tests.terminals.capsule.process import CapsuleConnection, CapsuleRow
 
 pytestmark = pytest.mark.e2e
 

@@ -4,8 +4,6 @@ DEL-06: a handle survives restarts and belongs to the row that declared it last.
 read its mail or claim it.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import shlex
@@ -13,19 +11,16 @@ import signal
 import stat
 import subprocess
 import sys
+from collections.abc import Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
+from tests.support.e2e.cli_sandbox import CliSandbox
 from tests.support.polling import until
 from tests.support.programs import QUOTED_COMMAND, QUOTED_PYTHON
 from tests.system.e2e.test_sotd import Daemons, asked
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from tests.support.e2e.cli_sandbox import CliSandbox
 
 pytestmark = pytest.mark.e2e
 

@@ -1,18 +1,13 @@
 """What a keyboard, a paste or a broken line may send: no byte of it ends the dashboard."""
 
-from __future__ import annotations
-
 import signal
 import sys
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pexpect
 import pytest
 
 from tests.support.programs import QUOTED_PYTHON
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 pytestmark = pytest.mark.e2e
 

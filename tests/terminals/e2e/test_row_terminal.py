@@ -1,27 +1,21 @@
 """A row's screen in a real terminal: opened, typed into, resized, left; the agent gets what the terminal sends."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal
 import sys
+from collections.abc import Callable, Iterator
 from contextlib import suppress
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.service import Engine
 from sot_tui.engine.terminals.row import NewTerminalSpec, Row
+from tests.support.e2e.terminal import Terminal
 from tests.support.polling import eventually
 from tests.terminals.rows.real_rows import find_capsules_under
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-    from pathlib import Path
-
-    from tests.support.e2e.terminal import Terminal
 
 pytestmark = pytest.mark.e2e
 LOG = """

@@ -1,22 +1,15 @@
 """Rows in a real terminal: one is started, answered, ended, run again and removed, by keys and by mouse."""
 
-from __future__ import annotations
-
 import os
 import signal
+from collections.abc import Callable, Iterator
 from contextlib import suppress
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
-from tests.support.e2e.terminal import KEYS_AND_MOUSE
+from tests.support.e2e.terminal import KEYS_AND_MOUSE, Terminal
 from tests.terminals.rows.real_rows import find_capsules_under
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-    from pathlib import Path
-
-    from tests.support.e2e.terminal import Terminal
 
 pytestmark = pytest.mark.e2e
 

@@ -1,14 +1,14 @@
 """Real programs in a pseudo-terminal that our emulator owns: at every look, the screen is tmux's for the same bytes."""
 
-from __future__ import annotations
-
 import os
 import select
 import subprocess
 import sys
 import time
+from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import TYPE_CHECKING, NamedTuple, Self
+from pathlib import Path
+from typing import NamedTuple, Self
 
 import pytest
 from ptyprocess import PtyProcess
@@ -17,10 +17,6 @@ from sot_tui.wake.terminal import TerminalEmulator
 from tests.support.oracles import RESET_SEQUENCE, ScreenCapture, Tmux, capture_screen, text
 from tests.support.programs import require_program
 from tests.support.sweeps import sweep
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
 
 pytestmark = [
     pytest.mark.e2e,

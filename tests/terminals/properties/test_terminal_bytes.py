@@ -1,7 +1,5 @@
 """No bytes, cut anywhere, raise out of the terminal, break its screen, or make it grow without bound."""
 
-from __future__ import annotations
-
 import json
 import os
 import tracemalloc

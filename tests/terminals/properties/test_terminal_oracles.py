@@ -1,13 +1,12 @@
 """Our terminal beside others on random programs, drawn evenly from all that stock pyte was seen to get wrong."""
 
-from __future__ import annotations
-
 import importlib.util
 import json
 import sys
 from collections import Counter
+from pathlib import Path
 from random import Random
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
@@ -18,8 +17,6 @@ from tests.terminals.unit.wake.test_terminal_recordings import FOLDER, INDEX
 
 CUT_BY_TMUX = "👨\u200d👩\u200d👧\u200d👦"
 """tmux keeps 21 bytes of a cell, so it is no oracle for a line that holds this."""
-if TYPE_CHECKING:
-    from pathlib import Path
 
 pytestmark = [
     pytest.mark.bytes,

@@ -1,7 +1,5 @@
 """The wake can read any screen a program draws, and calls it free only if it meets WAK-02."""
 
-from __future__ import annotations
-
 from hypothesis import given, strategies as st
 
 from sot_tui.wake import choices, dialog, policy, prompt

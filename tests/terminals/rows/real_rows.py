@@ -1,13 +1,12 @@
 """Runs the real `RowManager` with real terminal processes in temporary folders, and kills them afterwards."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import signal
-from contextlib import asynccontextmanager, suppress
+from collections.abc import AsyncIterator, Iterator
+from contextlib import AbstractAsyncContextManager, asynccontextmanager, suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import Any, Protocol
 
 import pytest
 
@@ -16,10 +15,6 @@ from sot_tui.engine.executors import SingleThreadExecutor
 from sot_tui.engine.terminals.environment import agent_environment
 from sot_tui.engine.terminals.row_manager import RowManager
 from tests.support.programs import QUOTED_PYTHON
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Iterator
-    from contextlib import AbstractAsyncContextManager
 
 DEADLINE_S = 60.0
 AGENT = Path(__file__).with_name("scripted_agent.py")

@@ -5,8 +5,6 @@ controls it with lines on the FIFO `$AGENT_ORDERS`: `dialog` opens a dialog, `go
 turn, and `slow SECONDS` makes it work that long before it polls its mail.
 """
 
-from __future__ import annotations
-
 import fcntl
 import json
 import os

@@ -1,12 +1,9 @@
 """The engine that hosts runs the rows: the fleet shows them, their handles stay live, and they outlive it."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
 
@@ -15,10 +12,7 @@ from sot_tui.engine.client import PauseRegistryWrites
 from sot_tui.engine.service import Engine
 from sot_tui.engine.terminals.row import NewTerminalSpec, Row
 from tests.support.polling import eventually
-from tests.terminals.rows.real_rows import find_capsules_under
-
-if TYPE_CHECKING:
-    from tests.terminals.rows.real_rows import RowManagerFactory
+from tests.terminals.rows.real_rows import RowManagerFactory, find_capsules_under
 
 pytestmark = pytest.mark.e2e
 SHELL = ("/bin/sh", "-c", "echo up; read x")

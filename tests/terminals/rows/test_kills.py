@@ -5,8 +5,6 @@ record on disk says: over when that says how the agent ended, resumed in a new r
 same run where neither capsule nor agent was touched.
 """
 
-from __future__ import annotations
-
 import itertools
 import json
 import os
@@ -16,10 +14,11 @@ import subprocess
 import sys
 import threading
 import time
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
@@ -30,9 +29,6 @@ from tests.support.forking import preloaded
 from tests.support.polling import until
 from tests.terminals.capsule.process import alive
 from tests.terminals.rows.real_rows import find_capsules_under, kill_capsules_under
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
 
 pytestmark = pytest.mark.daemon
 

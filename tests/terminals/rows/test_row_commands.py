@@ -1,15 +1,13 @@
 """What a person asks of a row, carried out by the engine on real capsules: made, ended, run again, answered."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os
 import subprocess
+from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
 
@@ -30,12 +28,7 @@ from sot_tui.engine.client import (
 )
 from sot_tui.engine.service import Engine
 from tests.support.polling import eventually
-from tests.terminals.rows.real_rows import DEADLINE_S
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator
-
-    from tests.terminals.rows.real_rows import RowManagerFactory
+from tests.terminals.rows.real_rows import DEADLINE_S, RowManagerFactory
 
 pytestmark = pytest.mark.e2e
 SHELL = ("/bin/sh", "-c", "echo up; read x")

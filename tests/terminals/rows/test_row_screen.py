@@ -1,12 +1,12 @@
 """The pane on real capsules: entered from the list, typed into, looked at, left; driven as a person drives it."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import sys
+from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from typing import TYPE_CHECKING, NamedTuple
+from pathlib import Path
+from typing import NamedTuple
 
 import pytest
 from textual import events
@@ -17,12 +17,7 @@ from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from tests.support.screens.real_engine import OpenDashboard, joined_dashboard, put_entries
 from tests.support.screens.transports import either_transport
 from tests.support.sweeps import over_socket_in_gate
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator
-    from pathlib import Path
-
-    from tests.terminals.rows.real_rows import RowManagerFactory
+from tests.terminals.rows.real_rows import RowManagerFactory
 
 __all__ = ["either_transport"]
 pytestmark = [pytest.mark.e2e, pytest.mark.usefixtures("forked_subprocesses")]

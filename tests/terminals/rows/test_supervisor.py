@@ -1,15 +1,13 @@
 """The rows of a box, with real capsules: made, watched, adopted, resumed, ended; whatever is killed, and when."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os
 import signal
 import subprocess
 import time
+from collections.abc import Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
 
@@ -17,15 +15,10 @@ from sot_tui.base import paths
 from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.engine.terminals.capsule import orphans
 from sot_tui.engine.terminals.row import FINAL_PHASES, NewTerminalSpec, Row, TerminalPhase, TerminalRequestRefused
+from sot_tui.engine.terminals.row_manager import RowManager
 from sot_tui.engine.terminals.row_screens import TerminalInputResult
 from tests.support.polling import eventually
-from tests.terminals.rows.real_rows import find_capsules_under
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from sot_tui.engine.terminals.row_manager import RowManager
-    from tests.terminals.rows.real_rows import RowManagerFactory
+from tests.terminals.rows.real_rows import RowManagerFactory, find_capsules_under
 
 pytestmark = pytest.mark.e2e
 SHELL = ("/bin/sh", "-c", "stty -echo; echo up; while read line; do echo got $line; done")

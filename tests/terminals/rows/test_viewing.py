@@ -1,13 +1,11 @@
 """The terminal of a row as both clients open it: live from its capsule, or what its last run left on disk."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal
 import sys
+from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
 
@@ -23,8 +21,6 @@ from tests.terminals.capsule.process import CapsuleRow, alive
 
 pytestmark = pytest.mark.usefixtures("forked_subprocesses")
 
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
 
 READER = """
 import os, sys, tty

@@ -1,13 +1,10 @@
 """The engine that hosts wakes its rows: mail that is sent rings, and why a row is not woken is told everywhere."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os
 import time
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
 
@@ -21,10 +18,7 @@ from sot_tui.engine.terminals.row import NewTerminalSpec, Row
 from sot_tui.engine.terminals.terminal_values import KeyPress
 from sot_tui.wake.prompt import WAKE_LINE
 from tests.support.polling import eventually, read_json_lines, until
-from tests.terminals.rows.real_rows import install_scripted_agents
-
-if TYPE_CHECKING:
-    from tests.terminals.rows.real_rows import RowManagerFactory
+from tests.terminals.rows.real_rows import RowManagerFactory, install_scripted_agents
 
 pytestmark = pytest.mark.e2e
 

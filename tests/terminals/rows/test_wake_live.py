@@ -4,8 +4,6 @@ Each round files one message and, at a random moment, does what a person or an a
 in its log, so that a line that joined a draft, a dialog that was answered and a line that came twice would be seen.
 """
 
-from __future__ import annotations
-
 import asyncio
 import fcntl
 import os
@@ -14,33 +12,29 @@ import signal
 import statistics
 import sys
 import time
+from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.comm import frames, inbox, mounts, registry
 from sot_tui.comm.home import CommHome
+from sot_tui.comm.registry_json import Registry
 from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.mail import waking
 from sot_tui.engine.mail.waking import WakeService
 from sot_tui.engine.terminals.row import NewTerminalSpec, Row, TerminalPhase
+from sot_tui.engine.terminals.row_manager import RowManager
 from sot_tui.engine.terminals.terminal_values import KeyPress
+from sot_tui.fleet.values.mail import MailNoticeFailure
 from sot_tui.wake import policy
 from sot_tui.wake.prompt import WAKE_LINE
 from tests.support.polling import eventually, read_json_lines
-from tests.terminals.rows.real_rows import DEADLINE_S, install_scripted_agents
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Mapping
-
-    from sot_tui.comm.registry_json import Registry
-    from sot_tui.engine.terminals.row_manager import RowManager
-    from sot_tui.fleet.values.mail import MailNoticeFailure
-    from tests.terminals.rows.real_rows import RowManagerFactory
+from tests.terminals.rows.real_rows import DEADLINE_S, RowManagerFactory, install_scripted_agents
 
 pytestmark = [pytest.mark.daemon, pytest.mark.e2e, pytest.mark.usefixtures("forked_subprocesses")]
 IDLE_SECS = 1.0

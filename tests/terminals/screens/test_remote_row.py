@@ -1,23 +1,16 @@
 """A row of another box on the screen: what it shows, how old that is, and why there is nothing."""
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING
+from collections.abc import Callable
 
 import pytest
+from syrupy.assertion import SnapshotAssertion
 
 from sot_tui.engine.client import ReadRemoteScreen, RemoteAgentScreen
+from sot_tui.fleet.values.fleet import Fleet
 from sot_tui.screens.terminals import remote_row
 from tests.support.screens.fleets import FakeClient, fleet_with_rows
 from tests.support.screens.pictures import EXTREMES, SIZES, Size, assert_snapshot, open_fleet
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from syrupy.assertion import SnapshotAssertion
-
-    from sot_tui.fleet.values.fleet import Fleet
 
 pytestmark = pytest.mark.usefixtures("one_time_zone")
 TO_IT = ("slash", *"r-l", "enter")

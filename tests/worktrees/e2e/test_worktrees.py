@@ -1,23 +1,19 @@
 """Worktrees in real repositories: placed as NAM-08 requires, and never removed if work could be lost."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import time
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.git.worktrees import ORIGIN_FILE
 from tests.support.approvals import approve_commands
+from tests.support.e2e.cli_sandbox import CliSandbox
 from tests.support.scripted_daemon import ScriptedDaemon
 from tests.system.e2e.test_json import documented, keys_of
-
-if TYPE_CHECKING:
-    from tests.support.e2e.cli_sandbox import CliSandbox
 
 pytestmark = pytest.mark.e2e
 

@@ -1,11 +1,9 @@
 """Git as a process: what is made of one that is missing, hangs, complains or is told to look elsewhere."""
 
-from __future__ import annotations
-
 import os
 import subprocess
+from pathlib import Path
 from types import SimpleNamespace
-from typing import TYPE_CHECKING
 
 import pytest
 
@@ -17,9 +15,6 @@ from tests.merges.prepared import raising, repo
 from tests.support.isolation import SYSTEM_PATH
 
 __all__ = ["repo"]
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 
 def stand_in(folder: Path, monkeypatch: pytest.MonkeyPatch, text: str) -> None:

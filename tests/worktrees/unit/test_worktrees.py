@@ -1,7 +1,5 @@
 """The rules of worktrees: names, places, what git prints, and the table of what is never removed."""
 
-from __future__ import annotations
-
 import json
 import os
 from pathlib import Path

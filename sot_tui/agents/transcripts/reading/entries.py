@@ -1,8 +1,8 @@
 """Agent-independent types for displaying a transcript, and excerpts for another agent. All text is untrusted."""
 
-from __future__ import annotations
-
 import json
+from collections.abc import Collection, Iterable
+from typing import NamedTuple
 
 from sot_tui.agents.transcripts.summaries.wording import (
     extract_question,
@@ -10,10 +10,6 @@ from sot_tui.agents.transcripts.summaries.wording import (
     list_patched_files,
     spell_talk_call,
 )
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Iterable
 
 PROMPT = "prompt"
 ANSWER = "answer"

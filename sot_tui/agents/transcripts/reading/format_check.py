@@ -4,8 +4,6 @@ Agents log their settings before the first prompt, and often add new kinds of re
 nor an unknown record proves anything alone.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from functools import lru_cache

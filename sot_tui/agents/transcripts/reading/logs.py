@@ -1,11 +1,13 @@
 """Pages through the agents' logs. A page takes bounded time and memory, whatever the size of the log."""
 
-from __future__ import annotations
-
 import errno
 import os
 import stat
+from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager
+from typing import Any
+lazy import sqlite3
+lazy from urllib.parse import quote
 
 from sot_tui.agents import claude, codex, copilot, gemini, opencode, pi
 from sot_tui.agents.sessions.session import get_nested_value, parse_json_object, parse_timestamp
@@ -17,13 +19,8 @@ from sot_tui.agents.transcripts.reading.entries import (
     TranscriptReader,
     prepare_entries_for_display,
 )
-from sot_tui.base.light_typing import TYPE_CHECKING
 
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-    from typing import Any
-
-    Parser = Callable[[dict[str, Any]], Iterator[TranscriptEntry]]
+type Parser = Callable[[dict[str, Any]], Iterator[TranscriptEntry]]
 
 PAGE_BYTES = 256 << 10
 PAGE_ROWS = 20
@@ -176,9 +173,6 @@ class OpencodeTranscript(TranscriptReader):
 
         If the agent is still writing the last answer, the next page starts at that answer, so that it is read again.
         """
-        import sqlite3  # noqa: PLC0415  (only this agent needs it)
-        from urllib.parse import quote  # noqa: PLC0415  (as above)
-
         entries: list[TranscriptEntry] = []
         numbers = []
         last_answer = (-1, True)  # its sequence number, and whether it is complete

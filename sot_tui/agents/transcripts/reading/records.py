@@ -1,8 +1,8 @@
 """Converts a record of an agent's log to transcript entries for display. Unrecognised records yield nothing."""
 
-from __future__ import annotations
-
 import re
+from collections.abc import Iterator
+from typing import Any
 
 from sot_tui.agents.sessions.session import get_nested_text, get_nested_value, parse_json_object
 from sot_tui.agents.transcripts import claude_records, codex_items, events, tags
@@ -24,13 +24,8 @@ from sot_tui.agents.transcripts.reading.entries import (
     build_tool_call_entry,
     truncate_middle,
 )
-from sot_tui.base.light_typing import TYPE_CHECKING
 
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from typing import Any
-
-    Record = dict[str, Any]
+type Record = dict[str, Any]
 
 _EXIT_CODE = re.compile(r"^(?:Process exited with code|Exit code:) [1-9]", re.MULTILINE)
 """A line that reports a failed command, such as `Exit code: 1`."""

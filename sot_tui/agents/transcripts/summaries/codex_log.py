@@ -1,6 +1,6 @@
 """Summarises Codex's log: its last turn, its open calls and its usage. No I/O."""
 
-from __future__ import annotations
+from typing import Any
 
 from sot_tui.agents import codex
 from sot_tui.agents.channels.request_form import string_or_empty
@@ -15,10 +15,6 @@ from sot_tui.agents.transcripts.summaries.summary import (
     TranscriptSummaryRules,
     parse_record_timestamp,
 )
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from typing import Any
 
 RUNNING_SCRIPT = "Running a script"
 """The log names a script's command only once that has ended. Until then, only Codex's server knows it."""

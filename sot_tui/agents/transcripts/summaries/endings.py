@@ -3,8 +3,6 @@
 An *ending* is one line of untrusted text, as in `Session.answer_end`: the report line, or else the last sentence.
 """
 
-from __future__ import annotations
-
 import re
 from itertools import dropwhile
 

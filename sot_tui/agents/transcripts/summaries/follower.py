@@ -4,17 +4,13 @@ The first read takes a limited number of bytes from the start and the end of a f
 that were appended since.
 """
 
-from __future__ import annotations
-
 import os
 import re
+from typing import NamedTuple
 
 from sot_tui.agents.sessions.session import READ_BYTES, parse_json_object
 from sot_tui.agents.transcripts.summaries.summary import EMPTY, ConversationSummary, TranscriptSummaryRules
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from sot_tui.base.disk import Disk
+lazy from sot_tui.base.disk import Disk
 
 _ANCHOR_BYTES = 256
 _SMALL_BYTES = 1 << 16

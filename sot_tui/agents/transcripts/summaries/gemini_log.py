@@ -12,7 +12,7 @@ their other fields, and the turn after each:
         -> WORKING, with the open call `make test`
 """
 
-from __future__ import annotations
+from typing import Any
 
 from sot_tui.agents.channels.request_form import list_or_empty
 from sot_tui.agents.report import DONE, WORKING
@@ -24,10 +24,6 @@ from sot_tui.agents.transcripts.summaries.summary import (
     TranscriptSummaryRules,
     parse_record_timestamp,
 )
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from typing import Any
 
 
 def _add_record_to_summary(summary: ConversationSummary, record: dict[str, Any]) -> ConversationSummary:

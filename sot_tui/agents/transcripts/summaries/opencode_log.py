@@ -1,6 +1,6 @@
 """Summarises a conversation in opencode 2's database, without modifying it."""
 
-from __future__ import annotations
+lazy from sqlite3 import Connection
 
 from sot_tui.agents.channels.request_form import list_or_empty
 from sot_tui.agents.report import DONE, WORKING
@@ -13,10 +13,6 @@ from sot_tui.agents.sessions.session import (
 )
 from sot_tui.agents.transcripts import events
 from sot_tui.agents.transcripts.summaries.summary import EMPTY, ConversationSummary
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from sqlite3 import Connection
 
 _NEWEST = """SELECT type, time_created, substr(data, 1, :size) FROM session_message WHERE session_id = :id AND (
 seq IN (SELECT seq FROM session_message WHERE session_id = :id AND type = 'user' ORDER BY seq DESC LIMIT 8) OR

@@ -13,7 +13,7 @@ Some records, without their other fields, and the turn after each:
         -> DONE, with the answer "All pass."
 """
 
-from __future__ import annotations
+from typing import Any
 
 from sot_tui.agents.channels.request_form import list_or_empty
 from sot_tui.agents.sessions.session import get_nested_text, get_nested_value
@@ -24,10 +24,6 @@ from sot_tui.agents.transcripts.summaries.summary import (
     TranscriptSummaryRules,
     parse_record_timestamp,
 )
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from typing import Any
 
 
 def _add_record_to_summary(summary: ConversationSummary, record: dict[str, Any]) -> ConversationSummary:

@@ -1,21 +1,15 @@
 """An immutable conversation summary, with methods that return it updated for each kind of record. No I/O."""
 
-from __future__ import annotations
+from collections.abc import Callable
+from typing import Any, NamedTuple
 
 from sot_tui.agents.report import BLOCKED, DONE, ERROR, FILE, IDLE, WORKING, StatusReport
-from sot_tui.agents.sessions.session import INTERRUPTED, get_nested_value, parse_timestamp
+from sot_tui.agents.sessions.session import INTERRUPTED, Session, get_nested_value, parse_timestamp
 from sot_tui.agents.sessions.usage import NO_USAGE, SessionUsage
 from sot_tui.agents.transcripts import events, senders, tags
 from sot_tui.agents.transcripts.summaries import endings, wording
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.task_text import BRANCH_UPKEEP_PROMPT
 from sot_tui.comm.report_line import find_report
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from typing import Any
-
-    from sot_tui.agents.sessions.session import Session
 
 _MAX_CALLS = 32
 

@@ -1,9 +1,8 @@
 """Turns an answer, a prompt or a tool call into one short line. Pure; the result is still untrusted text."""
 
-from __future__ import annotations
-
 import os
 import re
+lazy import shlex
 
 from sot_tui.agents.sessions.session import get_nested_text, get_nested_value, parse_json_object
 from sot_tui.agents.talk import tools
@@ -49,8 +48,6 @@ def strip_shell_wrapper(command: str) -> str:
     """Extract the script from `/bin/bash -lc SCRIPT`. Other commands, and shells at unusual paths, are unchanged."""
     if not re.match(_WRAPPER, command):
         return command
-    import shlex  # noqa: PLC0415  (hooks load this module)
-
     try:
         argv = shlex.split(command)
     except ValueError:
@@ -118,8 +115,6 @@ def extract_shell_command(arguments: object) -> str:
     """Return the shell command in a tool's arguments, if there is one."""
     argv = get_nested_value(arguments, "command")
     if isinstance(argv, list):
-        import shlex  # noqa: PLC0415  (as above)
-
         return strip_shell_wrapper(shlex.join(map(get_nested_text, argv)))
     return strip_shell_wrapper(get_nested_text(arguments, "cmd") or get_nested_text(argv))
 

@@ -1,7 +1,5 @@
 """`sot-tui find`: search past conversations, and print the results as they are found."""
 
-from __future__ import annotations
-
 import gc
 import os
 from itertools import islice

@@ -1,23 +1,18 @@
 """`sot-tui finished`: list the turns that agents finished today and this week, by project."""
 
-from __future__ import annotations
-
 import os
+from collections.abc import Iterator
 from contextlib import suppress
 
 from sot_tui.agents.transcripts import text_search
 from sot_tui.base import clock, options
 from sot_tui.base.errors import ExitCode, SotError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.cli.shared.console import print_json, print_stderr, report_usage_error, write_stdout
 from sot_tui.client.machines import stored
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.history import finished, search
 from sot_tui.history.files import TranscriptArchive
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 USAGE = """\
 Examples:

@@ -1,23 +1,17 @@
 """The two decisions about a server's work that are made here: to land it, and to take it back."""
 
-from __future__ import annotations
-
 import os
+from collections.abc import Callable, Iterator
 from contextlib import chdir
 
 from sot_tui.base import user_input
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.cli.shared.console import print_stderr, write_stdout
 from sot_tui.git import diff, summary
 from sot_tui.git.untrusted.values import Remedy
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-
-    from sot_tui.servers.arrival_values import Arrival
-    from sot_tui.servers.links import Link
+lazy from sot_tui.servers.arrival_values import Arrival
+lazy from sot_tui.servers.links import Link
 
 _SHOW_DIFF = frozenset({"d", "diff"})
 _MAX_ANSWER_BYTES = 1024

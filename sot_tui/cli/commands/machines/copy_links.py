@@ -1,14 +1,12 @@
 """Finds the link that a command is about, also if `tui/servers.json` has lost it."""
 
-from __future__ import annotations
-
 import os
+from collections.abc import Sequence
 from contextlib import suppress
 
 from sot_tui.base import paths, user_input
 from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.base.jsonline import get_str
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.cli.shared.planned.question import ask
 from sot_tui.comm import names
@@ -17,13 +15,8 @@ from sot_tui.git.merges import plan as plans
 from sot_tui.identity import session_identity
 from sot_tui.servers import links, lost_copies, outcomes
 from sot_tui.servers.links import Link
-from sot_tui.servers.values import SurveyQuestion
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.servers.connection import Server
-    from sot_tui.servers.values import Survey
+from sot_tui.servers.values import Survey, SurveyQuestion
+lazy from sot_tui.servers.connection import Server
 
 _MAX_TRIED_TASKS = 5
 

@@ -3,12 +3,11 @@
 A machine may report only its own agents. This module labels everything that a machine sends with that machine's name.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Collection, Sequence
+from typing import Any
 
 from sot_tui.base.clock import format_age
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.client.machines import untrusted
 from sot_tui.client.machines.status import ConnectionState, MachineNeedsUpgrade
@@ -16,14 +15,10 @@ from sot_tui.comm import names
 from sot_tui.fleet.labels import spell_agent_kind
 from sot_tui.fleet.values.fleet import Fleet
 from sot_tui.fleet.values.registry_lock import RegistryLockPhase, RegistryLockState
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Sequence
-    from typing import Any
-
-    from sot_tui.cli.commands.machines.survey import MachineReply
-    from sot_tui.client.machines.daemon_connection import RemoteDaemonConnection
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.cli.commands.machines.survey import MachineReply
+lazy from sot_tui.client.machines.daemon_connection import RemoteDaemonConnection
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.fleet import as_json
 
 _TEXT = str | None
 _AGENT_FIELDS = {
@@ -53,8 +48,6 @@ def fetch_agents(session: RemoteDaemonConnection) -> dict[str, Any]:
 
 def build_empty_agent_listing(home: CommHome) -> dict[str, Any]:
     """Return a `list --json` document without any agents, to which other machines' agents can be added."""
-    from sot_tui.fleet import as_json  # noqa: PLC0415  (the text listing does not need it)
-
     fleet = Fleet(
         home=home.path,
         host=names.get_configured_host_name(os.environ, home.procs),

@@ -1,7 +1,5 @@
 """`sot-tui machine`: add, list and remove the other machines whose agents this machine shows."""
 
-from __future__ import annotations
-
 import os
 import sys
 
@@ -16,6 +14,8 @@ from sot_tui.client.machines import adding, ssh, stored
 from sot_tui.client.machines.removal import REMOVAL_FACTS
 from sot_tui.client.machines.status import LoginFailed, MachineUnreachable, NotInstalledOnMachine
 from sot_tui.comm.home import CommHome, get_current_comm_home
+lazy from sot_tui.servers import links, secrets
+lazy from sot_tui.servers.connection import Server
 
 USAGE = """\
 Examples:
@@ -81,9 +81,6 @@ def _remove_machine(home: CommHome, name: str) -> int:
 
 def _take_back_secrets(home: CommHome, machine: str) -> list[tuple[str, str]]:
     """Return labelled lines that name the machine's copies, and say what has become of their secrets."""
-    from sot_tui.servers import links, secrets  # noqa: PLC0415  (`machine serve` runs for every connection)
-    from sot_tui.servers.connection import Server  # noqa: PLC0415  (as above)
-
     try:
         on_machine = [link for link in links.read_links(os.environ) if link.machine == machine]
         if not on_machine:

@@ -7,27 +7,20 @@ limited to a forced command. Each request names the machine that sent it, and is
 in part here, and in part there.
 """
 
-from __future__ import annotations
-
 import codecs
 import os
 import select
+lazy import subprocess
+lazy from subprocess import Popen
 
 from sot_tui.base.errors import RefusedError, UsageError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_for_stderr
 from sot_tui.cli.commands.machines import remote_agents
 from sot_tui.cli.shared.console import write_stdout
 from sot_tui.client.machines import greetings, releases, ssh, stored
 from sot_tui.client.machines.status import MachineUnreachable
-from sot_tui.comm.home import get_current_comm_home
+from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.fleet.machine_keys import name_machine
-
-if TYPE_CHECKING:
-    from subprocess import Popen
-
-    from sot_tui.comm.home import CommHome
-
 
 RUN_HERE = frozenset({"list", "needs", "answer", "prompt", "wait", "spawn", "plan", "away", "merge"})
 """The subcommands whose `main` takes the machine as its second argument."""
@@ -49,8 +42,6 @@ def resolve_machine(host: str) -> stored.RemoteMachine:
 
 def run_on_remote_machine(machine: stored.RemoteMachine, args: list[str], folder: str = "") -> int:
     """Run sot-tui with these arguments on a machine, by default in its home folder, and return its exit code."""
-    import subprocess  # noqa: PLC0415  (slow to import)
-
     home = get_current_comm_home()
     # This must be checked here, because on the other machine the command counts as the user's.
     reason = remote_agents.explain_why_caller_is_not_user(home)

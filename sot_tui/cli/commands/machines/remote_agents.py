@@ -1,23 +1,19 @@
 """Resolves the names of agents and requests on other machines, which end in `@machine`."""
 
-from __future__ import annotations
-
 import os
+from typing import NamedTuple
 
 from sot_tui.base import user_input
 from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.base.jsonline import get_str
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
 from sot_tui.client.machines import stored
 from sot_tui.client.machines.daemon_connection import RemoteDaemonConnection
 from sot_tui.client.machines.status import MachineUnreachable
+from sot_tui.client.machines.stored import RemoteMachine
 from sot_tui.comm import registry
 from sot_tui.identity import user_check
-
-if TYPE_CHECKING:
-    from sot_tui.client.machines.stored import RemoteMachine
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 
 class RemoteAgent(NamedTuple):

@@ -1,22 +1,17 @@
 """Starts an agent on another machine for `sot-tui spawn`. That machine validates the folder, agent and name."""
 
-from __future__ import annotations
-
 import os
 
 from sot_tui.base import paths
 from sot_tui.base.errors import SotError, UsageError
 from sot_tui.base.jsonline import get_str
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.cli.commands.machines import remote_agents
 from sot_tui.client.machines import stored
+from sot_tui.client.machines.stored import RemoteMachine
 from sot_tui.spawn.spawning import SpawnRequest, TerminalCommandFailure, TerminalCommandSuccess
-
-if TYPE_CHECKING:
-    from sot_tui.client.machines.daemon_connection import RemoteDaemonConnection
-    from sot_tui.client.machines.stored import RemoteMachine
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.client.machines.daemon_connection import RemoteDaemonConnection
+lazy from sot_tui.comm.home import CommHome
 
 
 def split_folder_and_machine(home: CommHome, text: str, on: RemoteMachine | None) -> tuple[str, RemoteMachine | None]:

@@ -1,11 +1,8 @@
 """What the commands ask before they send a project to a server: its folder, its secrets, and a diverged branch."""
 
-from __future__ import annotations
-
 from functools import partial
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.cli.commands.machines.remote_agents import explain_why_caller_is_not_user
 from sot_tui.cli.shared.console import print_result, print_stderr
@@ -13,10 +10,8 @@ from sot_tui.cli.shared.planned.question import ask
 from sot_tui.servers import proposing, secrets, sending
 from sot_tui.servers.connection import Server
 from sot_tui.servers.values import Secrets
-
-if TYPE_CHECKING:
-    from sot_tui.comm.home import CommHome
-    from sot_tui.servers.links import Link
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.servers.links import Link
 
 
 def open_server(home: CommHome, machine: str) -> Server:

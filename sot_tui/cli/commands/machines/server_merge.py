@@ -1,13 +1,11 @@
 """`sot-tui merge` for another machine. If the work is in the copy of a project here, it lands on the branch here."""
 
-from __future__ import annotations
-
 import os
+from collections.abc import Callable, Sequence
 from contextlib import closing
 from functools import partial
 
 from sot_tui.base.errors import ExitCode, RefusedError, describe_error
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.cli.commands.machines import copy_links, sent_projects
 from sot_tui.cli.commands.machines.arrived_work import confirm_arrival, undo_landing_of_server
@@ -26,17 +24,12 @@ from sot_tui.git.merges.context import MergeContext
 from sot_tui.git.timed_process import GitReader
 from sot_tui.servers import gone_branches, sending
 from sot_tui.servers.fetching import FetchedOffer
-from sot_tui.servers.values import SurveyQuestion
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from sot_tui.base import options
-    from sot_tui.client.machines.stored import RemoteMachine
-    from sot_tui.git.merges.pending.offers import Offer
-    from sot_tui.servers.connection import Server
-    from sot_tui.servers.links import Link
-    from sot_tui.servers.values import Survey
+from sot_tui.servers.values import Survey, SurveyQuestion
+lazy from sot_tui.base import options
+lazy from sot_tui.client.machines.stored import RemoteMachine
+lazy from sot_tui.git.merges.pending.offers import Offer
+lazy from sot_tui.servers.connection import Server
+lazy from sot_tui.servers.links import Link
 
 _MAX_LANDINGS = 3
 """How often the tasks land again if the branch here keeps moving."""

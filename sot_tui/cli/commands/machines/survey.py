@@ -1,21 +1,15 @@
 """Sends one request to all other machines at once, in the background, while a subcommand does its local work."""
 
-from __future__ import annotations
-
 import os
+from collections.abc import Callable
+from typing import Any, NamedTuple
+lazy from threading import Thread
 
 from sot_tui.base.errors import SotError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.cli.shared.console import print_stderr
 from sot_tui.client.machines import stored
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from threading import Thread
-    from typing import Any
-
-    from sot_tui.client.machines.daemon_connection import RemoteDaemonConnection
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.client.machines.daemon_connection import LOGIN_SECS, RemoteDaemonConnection
+lazy from sot_tui.comm.home import CommHome
 
 SURVEY_LOGIN_SECS = 6.0
 """How long a listing waits for a machine to let it in. A dead machine delays the command by this much."""
@@ -91,15 +85,11 @@ class MultiMachineQuery:
             print_stderr(f"note: the agents on {name} are not shown; to add it: sot-tui machine add {name}")
 
     def _start_query_thread(self, machine: stored.RemoteMachine) -> Thread:
-        from threading import Thread  # noqa: PLC0415  (most users have no other machine)
-
         thread = Thread(target=self._query_machine, args=(machine,), daemon=True)
         thread.start()
         return thread
 
     def _query_machine(self, machine: stored.RemoteMachine) -> None:
-        from sot_tui.client.machines.daemon_connection import LOGIN_SECS, RemoteDaemonConnection  # noqa: PLC0415  (as above)
-
         login_secs = LOGIN_SECS if self._on else SURVEY_LOGIN_SECS
         try:
             with RemoteDaemonConnection(

@@ -1,7 +1,5 @@
 """`sot-tui ask`: send a question that stays open until it is answered."""
 
-from __future__ import annotations
-
 import os
 
 from sot_tui.agents import catalog

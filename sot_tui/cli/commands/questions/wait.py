@@ -4,16 +4,14 @@ It always has a timeout, types nothing into any agent and marks no mail as read.
 session listed as online, because an answer cannot be delivered to a session that looks offline.
 """
 
-from __future__ import annotations
-
 import gc
 import os
 import re
+from typing import NamedTuple
 
 from sot_tui.base import options, paths
 from sot_tui.base.errors import RefusedError, UsageError
 from sot_tui.base.jsonline import get_str
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
 from sot_tui.cli.commands.machines import remote_agents
 from sot_tui.cli.shared import agent_lookup, lost_folder
@@ -31,12 +29,10 @@ from sot_tui.fleet.reading import scan
 from sot_tui.fleet.reading.current import read_fleet
 from sot_tui.fleet.roster import get_roster
 from sot_tui.identity import handle_spelling
-
-if TYPE_CHECKING:
-    from sot_tui.client.machines.stored import RemoteMachine
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.planned.values import PlannedTask
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.client.machines.stored import RemoteMachine
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.planned.values import PlannedTask
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 USAGE = """\
 Examples:

@@ -7,16 +7,17 @@ columns stay aligned. Read the file before committing it. The command writes one
 agent terminal.
 """
 
-from __future__ import annotations
-
 import codecs
 import json
 import os
 import re
 import sys
 import time
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
+
+lazy import pexpect
 
 from sot_tui.agents import catalog, custom_agents
 from sot_tui.base import options, paths, user_input
@@ -32,11 +33,7 @@ from sot_tui.fleet.reading.current import read_fleet
 from sot_tui.fleet.terminals import agent_kind_in_terminal
 from sot_tui.identity import handle_spelling
 from sot_tui.wake import asciicast
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping, Sequence
-
-    from sot_tui.wake.replay import RecordedEvent
+lazy from sot_tui.wake.replay import RecordedEvent
 
 USAGE = """\
 Examples:
@@ -211,8 +208,6 @@ def _seconds_since_modified(path: str) -> float:
 
 def _run_and_record_program(home: CommHome, argv: list[str]) -> _TerminalRecording:
     """Run a program in a terminal of the same size as this one, forward keys to it, and record its input and output."""
-    import pexpect  # noqa: PLC0415  (only needed here)
-
     columns, lines = os.get_terminal_size(1) if os.isatty(1) else (80, 24)
     started = time.monotonic()
     events: list[RecordedEvent] = []

@@ -5,15 +5,13 @@ an agent was or was not woken. It writes nothing. This module is not in `cli/com
 commands, because it imports the terminal emulator and the commands that agents run must not do that.
 """
 
-from __future__ import annotations
-
 import json
 import math
 import os
 import sys
-from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog, custom_agents
+from sot_tui.agents.custom_agents import LoadedAgentDefinitions
 from sot_tui.base import options, user_input
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import ExitCode, SotError
@@ -21,12 +19,9 @@ from sot_tui.base.text import sanitize_line
 from sot_tui.engine.terminals.recognition.definition_source import describe_definition
 from sot_tui.fleet.explanation import StateExplanationLine, lines_as_json
 from sot_tui.wake import asciicast, replay
+from sot_tui.wake.replay import RecordedAgent, RecordedEvent, ReplaySnapshot
 from sot_tui.wake.screen_explanation import explain_screen
 from sot_tui.wake.screen_lines import read_screen_lines
-
-if TYPE_CHECKING:
-    from sot_tui.agents.custom_agents import LoadedAgentDefinitions
-    from sot_tui.wake.replay import RecordedAgent, RecordedEvent, ReplaySnapshot
 
 USAGE = """\
 Examples:

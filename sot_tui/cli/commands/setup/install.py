@@ -4,8 +4,6 @@ Each script runs the matching sot-tui subcommand. They are needed because the ne
 `comm-poll.sh`, and agents call the other scripts out of habit.
 """
 
-from __future__ import annotations
-
 import os
 
 from sot_tui.base import about, options, program

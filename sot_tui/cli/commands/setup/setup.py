@@ -1,7 +1,5 @@
 """`sot-tui setup`: set up the agents in the user's other terminals, after one preview and one confirmation."""
 
-from __future__ import annotations
-
 import os
 
 from sot_tui.base import options, program, user_input

@@ -1,22 +1,17 @@
 """`sot-tui accept`: accept a task's work, as the user last saw it."""
 
-from __future__ import annotations
-
 import os
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.program import shell_quote
 from sot_tui.cli.commands.tasks.decisions import DecisionCommand, send_decision
 from sot_tui.fleet.lifecycle.phases import Phase
 from sot_tui.fleet.status.attention import find_proposal
 from sot_tui.git import changes
 from sot_tui.git.reviews.store import ReviewStore
-
-if TYPE_CHECKING:
-    from sot_tui.client.local_engine import LocalEngineClient
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.client.local_engine import LocalEngineClient
+lazy from sot_tui.fleet.overview import AgentListEntry
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 USAGE = """\
 Examples:

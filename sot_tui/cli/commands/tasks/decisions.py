@@ -1,12 +1,11 @@
 """What `sot-tui accept` and `sot-tui reject` share: their arguments, the check of the caller, and `--undo`."""
 
-from __future__ import annotations
-
 import os
+from collections.abc import Callable
+from typing import NamedTuple
 
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode, RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
 from sot_tui.cli.commands.machines.remote_agents import explain_why_caller_is_not_user
 from sot_tui.cli.shared import agent_lookup, lost_folder, work_status
@@ -15,13 +14,9 @@ from sot_tui.cli.shared.engine_start import start_service_for_person
 from sot_tui.client.local_engine import LocalEngineClient
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.fleet.status.attention import find_proposal
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.fleet.lifecycle.phases import Phase
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.fleet.lifecycle.phases import Phase
+lazy from sot_tui.fleet.overview import AgentListEntry
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 
 class DecisionCommand(NamedTuple):

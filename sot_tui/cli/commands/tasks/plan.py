@@ -1,13 +1,10 @@
 """`sot-tui plan`: run a list of tasks. Run by an agent, it only proposes the list to the user."""
 
-from __future__ import annotations
-
 import os
 
 from sot_tui.agents import catalog
 from sot_tui.base import options, user_input
 from sot_tui.base.errors import RefusedError, UsageError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.cli.commands.machines import remote_agents, remote_spawn
 from sot_tui.cli.commands.tasks import proposing
@@ -15,9 +12,7 @@ from sot_tui.cli.shared.console import report_usage_error
 from sot_tui.cli.shared.planned import command
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.spawn.spawning import SpawnRequest
-
-if TYPE_CHECKING:
-    from sot_tui.client.machines.stored import RemoteMachine
+lazy from sot_tui.client.machines.stored import RemoteMachine
 
 USAGE = """\
 Examples:

@@ -1,13 +1,10 @@
 """Both sides of a proposal in `sot-tui plan`, and the steps that a proposed review shares with it."""
 
-from __future__ import annotations
-
 import os
 
 from sot_tui.agents.prompts.prompt_file import read_prompt_file
 from sot_tui.base import user_input
 from sot_tui.base.errors import ExitCode, RefusedError, UsageError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line, sanitize_lines
 from sot_tui.cli.commands.machines import remote_agents
 from sot_tui.cli.shared import work_status
@@ -23,12 +20,10 @@ from sot_tui.fleet.planned.task_list import RUNS
 from sot_tui.fleet.reading.current import update_engine
 from sot_tui.fleet.status.attention import find_proposal
 from sot_tui.identity import session_identity
-
-if TYPE_CHECKING:
-    from sot_tui.base.options import ParsedArgs
-    from sot_tui.client.machines.stored import RemoteMachine
-    from sot_tui.comm.home import CommHome
-    from sot_tui.spawn.spawning import SpawnRequest
+lazy from sot_tui.base.options import ParsedArgs
+lazy from sot_tui.client.machines.stored import RemoteMachine
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.spawn.spawning import SpawnRequest
 
 _AGENTS_OPTIONS = frozenset({"--agent", "--run"})
 """What an agent may suggest. Neither gives a task more rights, and the user sees both."""

@@ -1,11 +1,10 @@
 """`sot-tui show`: print a task's page and its changes, or an agent's whole last answer."""
 
-from __future__ import annotations
-
 import asyncio
 import os
+from collections.abc import Sequence
 from contextlib import closing, suppress
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode, RefusedError, UnreadableError
@@ -31,16 +30,11 @@ from sot_tui.git.reviews.objects import ReviewDiffReader
 from sot_tui.git.reviews.store import ReviewStore
 from sot_tui.git.reviews.values import DiffRange, ReviewDiff, ReviewedVersion
 from sot_tui.screens.merges.obstacle_text import describe_way_on
-from sot_tui.screens.results.page import PagePart, TaskPage, lay_out_page
+from sot_tui.screens.results.page import PagePart, PageRow, TaskPage, lay_out_page
 from sot_tui.screens.widgets.lines import StyledTextSpan
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.client.local_engine import LocalEngineClient
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.results.page import PageRow
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.client.local_engine import LocalEngineClient
+lazy from sot_tui.fleet.overview import AgentListEntry
+lazy from sot_tui.screens.window_state import MachineState
 
 USAGE = """\
 Examples:

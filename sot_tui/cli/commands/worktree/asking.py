@@ -1,12 +1,10 @@
 """Sends what stopped a merge back to its agents, for `sot-tui merge --ask-agent`."""
 
-from __future__ import annotations
-
 import os
+from collections.abc import Sequence
 from contextlib import suppress
 
 from sot_tui.base.errors import RefusedError, SotError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.cli.commands import send
 from sot_tui.cli.shared.console import print_result
@@ -16,13 +14,9 @@ from sot_tui.fleet.reading.current import update_engine
 from sot_tui.git.decisions.decision_file import read_decisions, write_decisions
 from sot_tui.git.merges.context import MergeFailureReason, MergeResult
 from sot_tui.identity import user_check
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.identity.session_identity import SessionIdentity
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.identity.session_identity import SessionIdentity
 
 
 def send_back_in_order(home: CommHome, staying: Sequence[tuple[AgentView, MergeResult]], method: str) -> bool:

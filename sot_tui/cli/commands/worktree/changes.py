@@ -1,10 +1,9 @@
 """`sot-tui changes`: show an agent's changes since its base branch, without marking them as reviewed."""
 
-from __future__ import annotations
+from typing import Any
 
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode, RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.cli.shared import agent_lookup, fleet_snapshot, lost_folder, work_status
 from sot_tui.cli.shared.console import print_json, report_failure, report_usage_error, write_stdout
@@ -12,10 +11,6 @@ from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.git import changes, diff, summary
 from sot_tui.git.pulls import status_text
 from sot_tui.git.pulls.tracking import PullRequestTracker
-
-if TYPE_CHECKING:
-    from typing import Any
-
 
 USAGE = """\
 Examples:

@@ -4,14 +4,12 @@ Without `--discard`, no work is removed: a worktree is kept if it has changes, u
 cannot be inspected. Git is never run with `--force`, so files changed after that inspection are safe too.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Sequence
 from functools import partial
 
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode, RefusedError, SotError, describe_error
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.cli.commands.worktree import status
 from sot_tui.cli.shared.caller import identify_caller
 from sot_tui.cli.shared.console import print_result, print_stderr, report_failure, report_usage_error
@@ -21,12 +19,9 @@ from sot_tui.git import discard_worktree, git, project, removal, remove_worktree
 from sot_tui.git.outcomes import lost_folders, way_back
 from sot_tui.git.pulls import tracking
 from sot_tui.git.working_copy import approval
+from sot_tui.git.worktrees import WorktreeState
 from sot_tui.identity import session_identity, user_check
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.git.worktrees import WorktreeState
+lazy from sot_tui.cli.shared.disk_space import free_disk_space
 
 USAGE = """\
 Examples:
@@ -104,8 +99,6 @@ def main(argv: list[str]) -> int:
 
 
 def _free_disk_space(args: options.ParsedArgs) -> int:
-    from sot_tui.cli.shared.disk_space import free_disk_space  # noqa: PLC0415  (only needed for --caches)
-
     if args.positionals or args.has_option("--discard", "--ignored"):
         return report_usage_error(USAGE, f"{_PREFIX} --caches takes no name, and no other option than --dry-run")
     is_dry_run = args.has_option("--dry-run")

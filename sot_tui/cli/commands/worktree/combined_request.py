@@ -1,12 +1,10 @@
 """The part of `sot-tui merge` that decides which tasks go out in a combined pull request, and follows such requests."""
 
-from __future__ import annotations
-
 import os
+from collections.abc import Collection, Sequence
 from contextlib import suppress
 
 from sot_tui.base.errors import RefusedError, SotError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.cli.shared.console import print_result, print_stderr
 from sot_tui.fleet.lifecycle.phases import Phase
@@ -18,16 +16,12 @@ from sot_tui.git.merges.upstream import UpstreamFetcher
 from sot_tui.git.pulls.cache import PullRequestCache
 from sot_tui.git.pulls.combined import following
 from sot_tui.git.pulls.combined.plan import CombinedRequestPlan, group_by_target, plan_combined_request, uses_gh
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Sequence
-
-    from sot_tui.base.options import ParsedArgs
-    from sot_tui.cli.commands.worktree.merge_plan_text import PlannedMerge
-    from sot_tui.comm.home import CommHome
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values.fleet import Fleet
-    from sot_tui.git.merges.context import MergeContext
+lazy from sot_tui.base.options import ParsedArgs
+lazy from sot_tui.cli.commands.worktree.merge_plan_text import PlannedMerge
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.git.merges.context import MergeContext
 
 _SENT = frozenset({Phase.LANDING, Phase.LANDED})
 _OTHER_METHODS = ("--merge", "--squash", "--rebase", "--on-github")

@@ -1,22 +1,16 @@
 """The question that `sot-tui merge` asks before it acts. A Yes also approves the project's new commands."""
 
-from __future__ import annotations
-
 import os
+from collections.abc import Iterable, Sequence
 
 from sot_tui.base import user_input
 from sot_tui.base.errors import RefusedError, describe_error
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.cli.shared.console import quote_on_stderr, write_stdout
 from sot_tui.client.machines.ssh import TERMINAL_VARIABLE
 from sot_tui.git.working_copy import approval
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
-
-    from sot_tui.base.options import ParsedArgs
-    from sot_tui.git.merges.plan import MergePlan
+lazy from sot_tui.base.options import ParsedArgs
+lazy from sot_tui.git.merges.plan import MergePlan
 
 _QUESTION = "Go ahead? [y/N]"
 _HOW_TO_APPROVE = f"run this in a terminal without --yes, or {approval.HOW_TO_ANSWER}"

@@ -1,21 +1,15 @@
 """Lets the engine know what `sot-tui merge` lands, so that those tasks are `landing` and mail starts no turn."""
 
-from __future__ import annotations
-
 import os
+from collections.abc import Iterable, Iterator
 from contextlib import ExitStack, contextmanager
 
 from sot_tui.base.errors import describe_error
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.cli.shared.console import print_stderr
 from sot_tui.fleet.reading.current import update_engine
 from sot_tui.git.merges.pending.shell_landings import announce_landing
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.fleet.agent_view import AgentView
 
 
 @contextmanager

@@ -3,15 +3,14 @@
 It needs a daemon only to stop a running agent, or to resume one after an undo.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Iterable
 from functools import partial
+lazy from concurrent.futures import ThreadPoolExecutor
 
 from sot_tui.agents.channels.commit_note import send_commit_notes
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode, RefusedError, SotError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.cli.commands.worktree import combined_request, pull_request
 from sot_tui.cli.commands.worktree.asking import return_to_review, send_back_in_order, send_task_to_agent
@@ -48,12 +47,9 @@ from sot_tui.git.worktrees import join_names_with_limit
 from sot_tui.history.work_in_log import find_editors, read_reported_result
 from sot_tui.identity import session_identity, user_check
 from sot_tui.spawn import despawning, spawning
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from sot_tui.client.machines.stored import RemoteMachine
-    from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.cli.commands.machines.server_merge import merge_on_machine
+lazy from sot_tui.client.machines.stored import RemoteMachine
+lazy from sot_tui.fleet.agent_view import AgentView
 
 USAGE = """\
 Examples:
@@ -144,8 +140,6 @@ def main(argv: list[str], on: RemoteMachine | None = None, *, undoes_only: str =
 
 
 def _merge_on_machine(machine: RemoteMachine, command: list[str]) -> int:
-    from sot_tui.cli.commands.machines.server_merge import merge_on_machine  # noqa: PLC0415  (most users have no other machine)
-
     _, *argv = command
     return merge_on_machine(
         machine, argv, options.parse_args(argv, USAGE), merge_here=partial(main, undoes_only=machine.name)
@@ -343,8 +337,6 @@ class _MergeCommand:
 
         An agent that cannot be merged is reported and left out.
         """
-        from concurrent.futures import ThreadPoolExecutor  # noqa: PLC0415  (slow to import)
-
         with ThreadPoolExecutor(planning.PLANNING_THREADS) as pool:
             futures = [pool.submit(self._plan_merge, agent, for_request=for_request) for agent in agents]
         code = 0

@@ -1,19 +1,14 @@
 """Reads who is working, for a command that moves a branch. If that is unknown, the command is refused."""
 
-from __future__ import annotations
-
 import os
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import registry
 from sot_tui.fleet import labels, occupants
 from sot_tui.fleet.reading.current import read_fleet
-
-if TYPE_CHECKING:
-    from sot_tui.agents.occupant import AgentOrShellInFolder
-    from sot_tui.comm.home import CommHome
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.agents.occupant import AgentOrShellInFolder
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 
 def list_running_agents_and_shells(home: CommHome) -> list[AgentOrShellInFolder]:

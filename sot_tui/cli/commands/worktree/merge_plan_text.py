@@ -1,28 +1,26 @@
 """Prints the plans of `sot-tui merge`: one task's in full, and several tasks' as a summary with the exceptions."""
 
-from __future__ import annotations
-
 from collections import Counter
+from collections.abc import Mapping, Sequence
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
 from sot_tui.cli.commands.worktree.confirming import list_landing_commands
 from sot_tui.cli.shared.console import write_stdout
 from sot_tui.fleet.queries.branch_titles import add_titles_to_branches, collect_task_titles_by_folder, get_title
 from sot_tui.git.merges import messages, order, passed_trees, wording
-from sot_tui.git.merges.pending.expectation import describe_check, format_landing_title, summarize_landing
-from sot_tui.git.merges.plan import PULL_REQUEST
+from sot_tui.git.merges.pending.expectation import (
+    LandingForecast,
+    describe_check,
+    format_landing_title,
+    summarize_landing,
+)
+from sot_tui.git.merges.plan import PULL_REQUEST, MergeOptions, MergePlan
 from sot_tui.git.merges.wording import WHY_KEPT, FactRole
 from sot_tui.git.working_copy import approval
 from sot_tui.git.worktrees import join_names_with_limit
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
-
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values.fleet import Fleet
-    from sot_tui.git.merges.pending.expectation import LandingForecast
-    from sot_tui.git.merges.plan import MergeOptions, MergePlan
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 
 class PlannedMerge(NamedTuple):

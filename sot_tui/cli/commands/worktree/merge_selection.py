@@ -1,11 +1,9 @@
 """Finds the tasks that `sot-tui merge --passed` and `--accepted` take, and says which they leave out."""
 
-from __future__ import annotations
-
 import os
+from collections.abc import Collection
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.cli.shared.console import print_stderr
 from sot_tui.client import endpoints
@@ -25,14 +23,10 @@ from sot_tui.git.outcomes.task_records import Outcome
 from sot_tui.git.working_copy.approval import HOW_TO_ANSWER
 from sot_tui.identity import session_identity
 from sot_tui.servers.outcomes import list_servers_with_open_tasks
-
-if TYPE_CHECKING:
-    from collections.abc import Collection
-
-    from sot_tui.base.options import ParsedArgs
-    from sot_tui.comm.home import CommHome
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.base.options import ParsedArgs
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 _LEAVE_UNCHANGED_TASKS = ("--into", "--keep", "--pr", "--together", "--on-github", "--draft", "--force-with-lease")
 _ON_THEIR_WAY = frozenset({Phase.ACCEPTED, Phase.LANDING, Phase.LANDED})

@@ -1,12 +1,10 @@
 """`sot-tui merge --undo`: takes back the last landing, or withdraws a combined pull request."""
 
-from __future__ import annotations
-
 import os
+from collections.abc import Callable, Iterable
 from functools import partial
 
 from sot_tui.base.errors import ExitCode, RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.cli.commands.worktree.asking import find_engine_for_user
 from sot_tui.cli.commands.worktree.merge_plan_text import print_plan
@@ -21,14 +19,10 @@ from sot_tui.git.pulls.combined import following
 from sot_tui.history.merge_status import locate_removed_worktree
 from sot_tui.identity import session_identity
 from sot_tui.servers.undoing import undo_landing
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
-
-    from sot_tui.base import options
-    from sot_tui.client.local_engine import LocalEngineClient
-    from sot_tui.fleet.values.fleet import Fleet
-    from sot_tui.git.merges.context import MergeContext
+lazy from sot_tui.base import options
+lazy from sot_tui.client.local_engine import LocalEngineClient
+lazy from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.git.merges.context import MergeContext
 
 _UNDO_SECS = 600.0
 """How long to wait for the engine to undo a merge."""

@@ -1,15 +1,10 @@
 """The rules for which options of `sot-tui merge` go together."""
 
-from __future__ import annotations
+from collections.abc import Iterator
 
 from sot_tui.base import user_input
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.git.merges.plan import METHODS
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from sot_tui.base.options import ParsedArgs
+lazy from sot_tui.base.options import ParsedArgs
 
 NO_AGENT_HINT = "If the worktree has no agent, start one there (n in the dashboard; it needs no task)"
 SELECTING_OPTIONS = ("--accepted", "--passed")

@@ -5,14 +5,13 @@ session identity check, the command stops before git changes anything. Existing 
 overwritten or reused.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Sequence
+lazy import shlex
 
 from sot_tui.agents import catalog
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode, SotError, describe_error
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.cli.commands.spawn import print_undelivered_task, report_spawn_outcome, split_agent_arguments
 from sot_tui.cli.shared import attaching
 from sot_tui.cli.shared.caller import identify_caller
@@ -27,12 +26,10 @@ from sot_tui.git import new_worktree, project as projects, worktrees
 from sot_tui.git.working_copy import setup_command
 from sot_tui.identity import rows, session_identity, user_check
 from sot_tui.identity.handle_owners import AddressOwnerLookup
+from sot_tui.identity.session_identity import SessionIdentity
 from sot_tui.spawn import spawning
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.identity.session_identity import SessionIdentity
+lazy from sot_tui.git import discard_worktree
+lazy from sot_tui.git.outcomes import way_back
 
 USAGE = """\
 Examples:
@@ -135,15 +132,11 @@ def _find_usage_error(args: options.ParsedArgs, operands: Sequence[str], agent_a
 
 
 def _describe_lost_namesake(shortname: str) -> str:
-    from sot_tui.git.outcomes import way_back  # noqa: PLC0415  (only needed after a failure)
-
     way = way_back.find_way_back_by_name(shortname)
     return f"; {way.describe()}" if way else ""
 
 
 def _restore_worktree(shortname: str, base: str) -> int:
-    from sot_tui.git import discard_worktree  # noqa: PLC0415  (it loads the merge code)
-
     try:
         worktree = discard_worktree.restore_worktree(session_identity.get_working_folder(), shortname, base)
     except (SotError, OSError) as error:
@@ -195,8 +188,6 @@ def _spawn_agent_in_worktree(
 
 def _print_how_to_go_on(request: spawning.SpawnRequest, shortname: str) -> None:
     """Running this command again would fail, because the worktree exists."""
-    import shlex  # noqa: PLC0415  (only needed after a failure)
-
     command = ["sot-tui", "spawn", request.folder]
     if request.agent != catalog.DEFAULT.key:
         command += ["--agent", request.agent]

@@ -3,27 +3,22 @@
 Without a terminal the user cannot confirm, so a force push and a merge on GitHub each need an explicit option.
 """
 
-from __future__ import annotations
+from collections.abc import Callable
+from typing import NamedTuple
+lazy from contextlib import AbstractContextManager
 
 from sot_tui.base.errors import ExitCode, RefusedError, SotError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
-from sot_tui.cli.commands.worktree.confirming import list_landing_commands
+from sot_tui.cli.commands.worktree.confirming import Confirmation, list_landing_commands
 from sot_tui.cli.shared.console import print_result, print_stderr, report_failure, write_stdout
 from sot_tui.git import checkout, git, project
 from sot_tui.git.pulls import description, plan as plans, steps, wording
 from sot_tui.git.pulls.plan import PUSHING_STEPS, PullRequestStep
 from sot_tui.git.pulls.tracking import PullRequestTracker
 from sot_tui.git.pulls.values import MERGED
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from contextlib import AbstractContextManager
-
-    from sot_tui.agents.sessions.session import Session
-    from sot_tui.base.options import ParsedArgs
-    from sot_tui.cli.commands.worktree.confirming import Confirmation
-    from sot_tui.git.merges.context import MergeContext
+lazy from sot_tui.agents.sessions.session import Session
+lazy from sot_tui.base.options import ParsedArgs
+lazy from sot_tui.git.merges.context import MergeContext
 
 _PREFIX = "sot-tui merge:"
 _METHODS = ("merge", "squash", "rebase")

@@ -1,7 +1,5 @@
 """`sot-tui review`: have Claude Code or Codex review an agent's changes. An agent can only propose that."""
 
-from __future__ import annotations
-
 import os
 from contextlib import closing
 

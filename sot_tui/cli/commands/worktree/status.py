@@ -3,13 +3,11 @@
 It locks, fetches and writes nothing, so any process may run it, registered or not.
 """
 
-from __future__ import annotations
-
 import os
+from typing import Any
 
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode, SotError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.cli.shared.console import print_json, print_stderr, report_failure, report_usage_error, write_stdout
 from sot_tui.comm import registry
@@ -23,12 +21,7 @@ from sot_tui.git import git, remove_worktree, worktrees
 from sot_tui.git.outcomes import way_back
 from sot_tui.git.working_copy import shared_changes
 from sot_tui.identity import session_identity
-
-if TYPE_CHECKING:
-    from typing import Any
-
-    from sot_tui.fleet.agent_view import AgentView
-
+lazy from sot_tui.fleet.agent_view import AgentView
 
 USAGE = """\
 Examples:

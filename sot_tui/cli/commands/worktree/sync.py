@@ -4,13 +4,10 @@ If the registry is unreadable, the failure line ends in `nobody was reminded` (W
 sender needs a verified address. A merge requires a clean worktree, and is aborted at once if it conflicts.
 """
 
-from __future__ import annotations
-
 import os
 
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode, SotError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.cli.shared import lost_folder
 from sot_tui.cli.shared.caller import identify_caller
 from sot_tui.cli.shared.console import print_result, print_stderr, report_failure, report_usage_error
@@ -20,9 +17,7 @@ from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.git import checkout, git, worktree_state
 from sot_tui.git.conflicts import rebasing
 from sot_tui.identity import session_identity
-
-if TYPE_CHECKING:
-    from sot_tui.git.worktrees import WorktreeState
+lazy from sot_tui.git.worktrees import WorktreeState
 
 USAGE = """\
 Examples:

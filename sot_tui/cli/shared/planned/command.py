@@ -1,14 +1,13 @@
 """Plans tasks for `sot-tui spawn --when` and `--tasks`, here or on another machine."""
 
-from __future__ import annotations
-
 import os
+from collections.abc import Iterable, Mapping
 from contextlib import closing
+from typing import Any
 
 from sot_tui.agents.prompts.prompt_file import read_prompt_file
 from sot_tui.base.errors import ExitCode, RefusedError, UsageError
 from sot_tui.base.json_values import encode_value
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.program import shell_quote
 from sot_tui.base.text import sanitize_line, sanitize_lines
 from sot_tui.cli.shared.console import is_typed_at_terminal, print_result, print_stderr
@@ -21,16 +20,11 @@ from sot_tui.fleet.machine_keys import name_machine
 from sot_tui.fleet.planned.conditions import parse_condition
 from sot_tui.fleet.planned.task_list import NESTINGS, RUNS, ListedTask, TaskList
 from sot_tui.fleet.planned.values import PlannedTask, parse_time_limit, parse_tries
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
-    from typing import Any
-
-    from sot_tui.base.options import ParsedArgs
-    from sot_tui.client.machines.stored import RemoteMachine
-    from sot_tui.comm.home import CommHome
-    from sot_tui.fleet.planned.proposals import Proposal
-    from sot_tui.spawn.spawning import SpawnRequest
+lazy from sot_tui.base.options import ParsedArgs
+lazy from sot_tui.client.machines.stored import RemoteMachine
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.fleet.planned.proposals import Proposal
+lazy from sot_tui.spawn.spawning import SpawnRequest
 
 
 class NotAgreedError(RefusedError):

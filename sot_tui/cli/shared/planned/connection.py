@@ -1,29 +1,24 @@
 """The command's connection to the engine that makes its plan, here or on another machine."""
 
-from __future__ import annotations
-
+from collections.abc import Mapping
 from contextlib import ExitStack
+from typing import NamedTuple
 
 from sot_tui.agents.sessions.session import get_nested_value
 from sot_tui.base.clock import is_within
 from sot_tui.base.errors import SotError
 from sot_tui.base.json_values import JsonDecodingError, decode_value, json_keys
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.cli.commands.machines import remote_agents
 from sot_tui.cli.shared.engine_start import connect_or_start_service
-from sot_tui.fleet.planned.agents import TaskAgent  # noqa: TC001  (decoding uses it)
-from sot_tui.fleet.planned.task_list import ListReport  # noqa: TC001  (decoding uses it)
-from sot_tui.fleet.planned.values import PlannedTask  # noqa: TC001  (decoding uses it)
-from sot_tui.fleet.planned.warnings.values import PlanWarning  # noqa: TC001  (decoding uses it)
+from sot_tui.fleet.planned.agents import TaskAgent
+from sot_tui.fleet.planned.task_list import ListReport
+from sot_tui.fleet.planned.values import PlannedTask
+from sot_tui.fleet.planned.warnings.values import PlanWarning
 from sot_tui.git import git
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.client.local_engine import LocalEngineClient
-    from sot_tui.client.machines.daemon_connection import RemoteDaemonConnection
-    from sot_tui.client.machines.stored import RemoteMachine
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.client.local_engine import LocalEngineClient
+lazy from sot_tui.client.machines.daemon_connection import RemoteDaemonConnection
+lazy from sot_tui.client.machines.stored import RemoteMachine
+lazy from sot_tui.comm.home import CommHome
 
 _FRESH_SECS = 20.0
 """A daemon without work exits after a minute, and the user may read a plan for longer."""

@@ -1,11 +1,9 @@
 """Finds where a planned `spawn` runs: here, in a server's own folder, or in the copy of a project that is sent."""
 
-from __future__ import annotations
-
 import os
+from typing import NamedTuple
 
 from sot_tui.base.errors import RefusedError, SotError, describe_error
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
 from sot_tui.cli.commands.machines import remote_spawn, sent_projects
 from sot_tui.cli.shared.console import print_stderr
@@ -14,13 +12,11 @@ from sot_tui.client.machines.daemon_connection import RemoteDaemonConnection
 from sot_tui.git import git
 from sot_tui.identity import session_identity
 from sot_tui.servers import links, plan_warnings, sending
-
-if TYPE_CHECKING:
-    from sot_tui.base.options import ParsedArgs
-    from sot_tui.cli.shared.planned.connection import Plan, PlanConnection
-    from sot_tui.comm.home import CommHome
-    from sot_tui.fleet.planned.warnings.values import PlanWarning
-    from sot_tui.spawn.spawning import SpawnRequest
+lazy from sot_tui.base.options import ParsedArgs
+lazy from sot_tui.cli.shared.planned.connection import Plan, PlanConnection
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.fleet.planned.warnings.values import PlanWarning
+lazy from sot_tui.spawn.spawning import SpawnRequest
 
 
 class Place(NamedTuple):

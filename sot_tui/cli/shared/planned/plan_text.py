@@ -1,9 +1,6 @@
 """Prints a plan and its warnings."""
 
-from __future__ import annotations
-
 from sot_tui.base.errors import UsageError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.cli.shared.console import print_result, print_stderr
 from sot_tui.fleet.machine_keys import name_machine
@@ -14,10 +11,8 @@ from sot_tui.fleet.planned.values import format_time_limit
 from sot_tui.fleet.planned.warnings.kinds import get_kind
 from sot_tui.fleet.planned.warnings.lists import is_doubt
 from sot_tui.fleet.planned.warnings.trials import ON_TRIAL, TRIAL
-
-if TYPE_CHECKING:
-    from sot_tui.cli.shared.planned.connection import Plan
-    from sot_tui.fleet.planned.warnings.values import PlanWarning
+lazy from sot_tui.cli.shared.planned.connection import Plan
+lazy from sot_tui.fleet.planned.warnings.values import PlanWarning
 
 _OUTPUT_LINES = 12
 

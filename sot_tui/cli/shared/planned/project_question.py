@@ -3,21 +3,16 @@
 Its commands are approved exactly as they are printed.
 """
 
-from __future__ import annotations
-
 from sot_tui.agents.sessions.session import get_nested_value
 from sot_tui.base.json_values import decode_stored_or_none, encode_value
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.cli.shared.console import print_stderr
 from sot_tui.cli.shared.engine_start import connect_or_start_service
 from sot_tui.cli.shared.planned.question import ask
 from sot_tui.git.working_copy import question as questions
 from sot_tui.git.working_copy.values import ProjectQuestion, ProjectRecipe
-
-if TYPE_CHECKING:
-    from sot_tui.cli.shared.planned.connection import PlanConnection
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.cli.shared.planned.connection import PlanConnection
+lazy from sot_tui.comm.home import CommHome
 
 _FROM_PROJECT = "From this project's files and git settings (the check decides whether a task has passed):"
 

@@ -1,21 +1,15 @@
 """Asks whether to go ahead with a plan, and prints what its trials find while the user reads."""
 
-from __future__ import annotations
-
 import os
 import select
 import time
+from collections.abc import Mapping
 
 from sot_tui.base import user_input
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.cli.shared.console import print_stderr
 from sot_tui.cli.shared.planned.plan_text import print_news
 from sot_tui.fleet.planned.warnings.trials import TRIAL
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.cli.shared.planned.connection import Plan, PlanConnection
+lazy from sot_tui.cli.shared.planned.connection import Plan, PlanConnection
 
 _POLL_SECS = 1.0
 

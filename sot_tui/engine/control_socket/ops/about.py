@@ -1,10 +1,8 @@
 """Control socket requests about the daemon's status, connected UIs and agent accounts (docs/reference/socket.md)."""
 
-from __future__ import annotations
-
 import hashlib
 import os
-from typing import TYPE_CHECKING
+from collections.abc import Mapping, Sequence
 
 from sot_tui.base import paths
 from sot_tui.client.client import PROTOCOL
@@ -12,12 +10,8 @@ from sot_tui.engine.control_socket.ops.admission import ClientRole
 from sot_tui.engine.control_socket.ops.request import InvalidRequestPayload, OpContext, OpReply, OpRequest
 from sot_tui.engine.terminals.capsule.capsule_protocol import PROTOCOL_VERSION
 from sot_tui.engine.terminals.environment import agent_accounts
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.engine.control_socket.ops.connection import PeerConnection
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.engine.control_socket.ops.connection import PeerConnection
 
 TOPOLOGY_BYTES = 1 << 20
 """How many bytes of hosts.toml are hashed."""

@@ -6,8 +6,6 @@ kernel has already verified the client's OS account, so the name in the hello gr
 rejected connection gets exactly one error and nothing else. This module does no I/O and keeps no state.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import StrEnum
 from typing import Any

@@ -5,8 +5,6 @@ the answer is "it did not run" and the id is cancelled. The command then cannot 
 connection.
 """
 
-from __future__ import annotations
-
 import asyncio
 from enum import StrEnum
 from typing import NamedTuple

@@ -6,20 +6,15 @@ until the previous one was read, so only events can pile up, and their total siz
 for each client, and for its own connection to the hub.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
+from collections.abc import Callable, Coroutine, Mapping, Sequence
 from contextlib import suppress
-from typing import TYPE_CHECKING, NamedTuple, Protocol
+from typing import NamedTuple, Protocol
 
 from sot_tui.client import client as wire
 from sot_tui.engine.control_socket.ops.admission import ClientHello, ClientRole
 from sot_tui.fleet.values.fleet import Fleet
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine, Mapping, Sequence
-
 
 WRITE_SECS = 10.0
 """How long a peer may take to read one frame (docs/reference/socket.md)."""

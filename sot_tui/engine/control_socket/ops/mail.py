@@ -4,10 +4,8 @@ Delivering a message takes exactly one `comm.file` request and one reply (RT2-01
 connected clients. One that names a recipient is refused and reaches nobody (RES-10).
 """
 
-from __future__ import annotations
-
 import re
-from typing import TYPE_CHECKING
+from collections.abc import Sequence
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.text import sanitize_line
@@ -23,10 +21,6 @@ from sot_tui.engine.control_socket.ops.request import (
 from sot_tui.engine.control_socket.ops.window_ops import identify_command_sender
 from sot_tui.engine.mail.filer import DeliveryRequest, InboxDeliveryFailure, InboxDeliverySuccess
 from sot_tui.identity import ancestry, operators
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
 
 NOTICE_CHARS = 300
 """The most characters that a window shows of a notice, and of its sender's name."""

@@ -3,8 +3,6 @@
 See docs/reference/socket.md.
 """
 
-from __future__ import annotations
-
 from sot_tui.agents.definition import expand_home
 from sot_tui.base.errors import SotError
 from sot_tui.engine.control_socket.ops.request import OpContext, OpReply, OpRequest, build_error_reply

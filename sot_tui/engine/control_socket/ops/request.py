@@ -5,24 +5,19 @@ invalid payload raises `InvalidRequestPayload`, which the server answers as a `h
 No op does disk I/O on the event loop.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
+from typing import Any, NamedTuple, Protocol
 
 from sot_tui.engine.control_socket.ops.command_receipts import RemoteCommandResultCache
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping, Sequence
-
-    from sot_tui.client.links import LinkStatus
-    from sot_tui.comm.home import CommHome
-    from sot_tui.engine.client import LocalEngine
-    from sot_tui.engine.control_socket.ops.connection import PeerConnection
-    from sot_tui.engine.executors import ThreadRunner
-    from sot_tui.engine.mail.filer import InboxDeliverer
-    from sot_tui.engine.terminals.row import TerminalRequestRefused
-    from sot_tui.engine.terminals.row_manager import RowManager
+lazy from sot_tui.client.links import LinkStatus
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.engine.client import LocalEngine
+lazy from sot_tui.engine.control_socket.ops.connection import PeerConnection
+lazy from sot_tui.engine.executors import ThreadRunner
+lazy from sot_tui.engine.mail.filer import InboxDeliverer
+lazy from sot_tui.engine.terminals.row import TerminalRequestRefused
+lazy from sot_tui.engine.terminals.row_manager import RowManager
 
 
 class InvalidRequestPayload(Exception):

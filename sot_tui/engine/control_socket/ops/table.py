@@ -3,18 +3,12 @@
 Any other op gets `unknown op: <op>`.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Awaitable, Callable, Mapping
 
 from sot_tui.engine.control_socket.ops import about, mail, remote_verbs, terminal_relay, terminals, window_ops
+lazy from sot_tui.engine.control_socket.ops.request import OpContext, OpReply, OpRequest
 
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Mapping
-
-    from sot_tui.engine.control_socket.ops.request import OpContext, OpReply, OpRequest
-
-    Op = Callable[[OpContext, OpRequest], Awaitable[OpReply]]
+type Op = Callable[[OpContext, OpRequest], Awaitable[OpReply]]
 
 
 def build_op_table() -> Mapping[str, Op]:

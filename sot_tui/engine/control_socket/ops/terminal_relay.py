@@ -6,14 +6,11 @@ screen and sends it unasked. So a typed key appears after one round trip instead
 screens that it has shown, which limits how many can be in transit over a slow connection.
 """
 
-from __future__ import annotations
-
 import asyncio
 import codecs
 import json
 import math
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from sot_tui.base import paths, peers
 from sot_tui.client import client as wire
@@ -30,9 +27,7 @@ from sot_tui.engine.control_socket.ops.request import (
 from sot_tui.engine.service_supervisor import wait_for_event
 from sot_tui.engine.terminals import last_screen
 from sot_tui.engine.terminals.capsule import capsule_protocol
-
-if TYPE_CHECKING:
-    from sot_tui.engine.control_socket.ops.connection import PeerConnection
+lazy from sot_tui.engine.control_socket.ops.connection import PeerConnection
 
 CHANNELS_LIMIT = 64
 """The most terminals that one connection may have open."""

@@ -5,8 +5,6 @@ results into replies (docs/reference/socket.md). Two inputs for one row are type
 interleaved. When an agent session acts on a row, the log names it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import binascii

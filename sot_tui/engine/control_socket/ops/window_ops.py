@@ -9,13 +9,11 @@ A dashboard that follows the fleet has changes pushed to it. A push also goes ou
 changes, so that it notices a dead connection.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 from dataclasses import replace
 from functools import partial
-from typing import TYPE_CHECKING, Any, cast
+from typing import Any, cast
 
 from sot_tui.agents.channels.request_form import list_or_empty
 from sot_tui.base import json_values, processes
@@ -50,9 +48,7 @@ from sot_tui.fleet.values.fleet import Fleet
 from sot_tui.identity import user_check
 from sot_tui.notify import settings, unhooked_needs
 from sot_tui.notify.phone import switch
-
-if TYPE_CHECKING:
-    from sot_tui.engine.control_socket.ops.connection import PeerConnection
+lazy from sot_tui.engine.control_socket.ops.connection import PeerConnection
 
 PART_CHARS = 1 << 18
 """Characters of text in one reply. Each takes at most two bytes there, and a frame holds one mebibyte."""

@@ -1,14 +1,7 @@
 """Reads the marks by which a list itself leaves something out: ticks, remarks and the names of sections."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from sot_tui.engine.planned.lists import vocabulary as words
-from sot_tui.engine.planned.lists.outline import HEADING, ITEM, TEXT, Box
-
-if TYPE_CHECKING:
-    from sot_tui.engine.planned.lists.outline import Block
+from sot_tui.engine.planned.lists.outline import HEADING, ITEM, TEXT, Block, Box
 
 
 def read_mark(block: Block) -> str:

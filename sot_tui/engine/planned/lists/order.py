@@ -1,17 +1,11 @@
 """Proposes how a list's tasks run: side by side or in order, and whether nested items are tasks of their own."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from sot_tui.engine.planned.lists import vocabulary as words
-from sot_tui.engine.planned.lists.outline import ITEM, Box
-from sot_tui.engine.planned.lists.shape import begins_with_verb, is_majority, is_named_task, is_phase
+from sot_tui.engine.planned.lists.outline import ITEM, Block, Box
+from sot_tui.engine.planned.lists.shape import ListShape, begins_with_verb, is_majority, is_named_task, is_phase
 from sot_tui.fleet.planned.task_list import DETAILS, FOLLOWERS, IN_ORDER, PHASES, SIDE_BY_SIDE
-
-if TYPE_CHECKING:
-    from sot_tui.engine.planned.lists.outline import Block
-    from sot_tui.engine.planned.lists.shape import ListShape
 
 _MAX_CLEAR_FOLLOWERS = 2
 

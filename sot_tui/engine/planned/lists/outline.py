@@ -12,21 +12,16 @@ For example:
     - [x] Add search                 ITEM "Add search", with a ticked box
 """
 
-from __future__ import annotations
-
 import re
 import textwrap
+from collections.abc import Container, Iterator, Mapping
 from dataclasses import dataclass, field
 from enum import Enum, auto
-from typing import TYPE_CHECKING
 
 from markdown_it import MarkdownIt
 
 from sot_tui.base.errors import UsageError
 from sot_tui.engine.planned.lists import vocabulary
-
-if TYPE_CHECKING:
-    from collections.abc import Container, Iterator, Mapping
 
 HEADING = "heading"
 LABEL = "label"

@@ -11,11 +11,10 @@ gives two tasks that run side by side. The ticked item is left out, and the nest
 search". With `run=IN_ORDER`, the second task waits for the first. With `keep=(1,)`, the ticked item is planned too.
 """
 
-from __future__ import annotations
-
 from collections import Counter
+from collections.abc import Callable, Iterator
 from functools import cached_property
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from sot_tui.base.errors import UsageError
 from sot_tui.base.task_text import CONTEXT_START
@@ -31,16 +30,12 @@ from sot_tui.fleet.planned.task_list import (
     PHASES,
     SIDE_BY_SIDE,
     ListLine,
+    TaskList,
     describe_earlier_task,
     fingerprint,
 )
 from sot_tui.fleet.planned.values import MAX_TASKS, TITLE_CHARS
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-
-    from sot_tui.fleet.planned.task_list import TaskList
-    from sot_tui.fleet.planned.warnings.values import PlanWarning
+lazy from sot_tui.fleet.planned.warnings.values import PlanWarning
 
 _PARTS_OF_PHASE = frozenset({words.NOTES, words.CRITERION})
 """Blocks that are left out for these reasons are not tasks, but the agent of their phase still gets their text."""

@@ -1,17 +1,12 @@
 """Decides which blocks of an outline are tasks. docs/reference/input.md has the same rules as a table."""
 
-from __future__ import annotations
-
 import re
+from collections.abc import Collection, Iterable, Iterator
 from functools import cache, cached_property
-from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import UsageError
 from sot_tui.engine.planned.lists import marks, vocabulary as words
 from sot_tui.engine.planned.lists.outline import HEADING, ITEM, LABEL, TEXT, Block, Box, parse_outline, split_lines
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Iterable, Iterator
 
 _WRAPPED_CHARS = 60
 _JSON = re.compile(r'\s*(?:```\w*\s*)?(?:\{\s*["}]|\[\s*[{"])')

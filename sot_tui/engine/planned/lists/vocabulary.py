@@ -1,7 +1,5 @@
 """The words and signs by which people mark what a part of their plan is. They are English, with a few exceptions."""
 
-from __future__ import annotations
-
 import re
 from functools import lru_cache
 

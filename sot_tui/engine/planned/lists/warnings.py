@@ -1,20 +1,12 @@
 """Finds the lines of a list that the user should look at before it runs unattended."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Container, Iterator, Mapping
 
 from sot_tui.engine.planned.lists import vocabulary as words
-from sot_tui.engine.planned.lists.outline import ITEM, TEXT, Box
-from sot_tui.engine.planned.lists.shape import is_majority, is_table_with_boxes, reads_like_task
+from sot_tui.engine.planned.lists.outline import ITEM, TEXT, Block, Box
+from sot_tui.engine.planned.lists.shape import ListShape, is_majority, is_table_with_boxes, reads_like_task
 from sot_tui.fleet.planned.warnings import lists as warnings
-
-if TYPE_CHECKING:
-    from collections.abc import Container, Iterator, Mapping
-
-    from sot_tui.engine.planned.lists.outline import Block
-    from sot_tui.engine.planned.lists.shape import ListShape
-    from sot_tui.fleet.planned.warnings.values import PlanWarning
+lazy from sot_tui.fleet.planned.warnings.values import PlanWarning
 
 
 def _quote(block: Block, text: str = "") -> warnings.QuotedListLine:

@@ -5,17 +5,15 @@ result, its terminal and its worktree are removed. A success is stored, and a fa
 No trial is offered once a real task has run in the same way.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
+from collections.abc import Iterator
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from sot_tui.agents.permission_modes import USUAL
 from sot_tui.base.errors import SotError, describe_error
 from sot_tui.engine.checks.base_trial import BaseTrials
-from sot_tui.engine.client import EventTopic, RemovePrompt, StopAgentTerminal
+from sot_tui.engine.client import EventTopic, PlanTasks, RemovePrompt, StopAgentTerminal
 from sot_tui.engine.commands import CommandContext
 from sot_tui.engine.planned import leftovers, planning
 from sot_tui.engine.planned.store import TaskStore
@@ -25,7 +23,7 @@ from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.lifecycle.first_starts import awaits_first_prompt
 from sot_tui.fleet.lifecycle.phases import Cause, Phase, Step
 from sot_tui.fleet.lifecycle.status import decide_agent_phase
-from sot_tui.fleet.planned.agents import name_agent, runs_like
+from sot_tui.fleet.planned.agents import TaskAgent, name_agent, runs_like
 from sot_tui.fleet.planned.conditions import NOW
 from sot_tui.fleet.planned.task_file import FAILED, StoredTask
 from sot_tui.fleet.planned.task_list import ListedTask
@@ -36,18 +34,12 @@ from sot_tui.git.checks.check import CheckState, WorkCheck
 from sot_tui.git.checks.inputs import read_approved_check
 from sot_tui.git.checks.totals import has_no_tests
 from sot_tui.spawn import start_defaults
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from sot_tui.engine.client import PlanTasks
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.engine.planned.agent_choice import AgentChoice
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.planned.agents import TaskAgent
-    from sot_tui.fleet.planned.values import PlannedTask
-    from sot_tui.fleet.planned.warnings.values import PlanWarning
-    from sot_tui.git.checks.values import BaseResult
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.engine.planned.agent_choice import AgentChoice
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.planned.values import PlannedTask
+lazy from sot_tui.fleet.planned.warnings.values import PlanWarning
+lazy from sot_tui.git.checks.values import BaseResult
 
 POLL_SECS = 0.5
 SETTLE_SECS = 5.0

@@ -1,13 +1,12 @@
 """Tells a plan about its base: what that lacks, and whether it passes the project's check."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, NamedTuple
+from collections.abc import Iterator
+from typing import NamedTuple
 
 from sot_tui.agents.permission_modes import SANDBOX
 from sot_tui.base.clock import is_within
 from sot_tui.base.plurals import pluralize
-from sot_tui.engine.checks.base_trial import BaseTrials
+from sot_tui.engine.checks.base_trial import BaseTrial, BaseTrials
 from sot_tui.fleet.lifecycle.phases import Cause, Phase
 from sot_tui.fleet.lifecycle.status import get_task_status
 from sot_tui.fleet.planned.warnings import agents as agent_warnings, project as project_warnings
@@ -18,18 +17,13 @@ from sot_tui.git.checks.check import describe_skipped_tests
 from sot_tui.git.checks.inputs import find_unapproved_command
 from sot_tui.git.checks.values import FRESH_SECS
 from sot_tui.git.worktrees import join_names_with_limit
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from sot_tui.engine.checks.base_trial import BaseTrial
-    from sot_tui.engine.client import PlanTasks
-    from sot_tui.engine.commands import CommandContext
-    from sot_tui.engine.planned.agent_choice import AgentChoice
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.planned.values import PlannedTask
-    from sot_tui.fleet.planned.warnings.values import PlanWarning
-    from sot_tui.fleet.values.fleet import Fleet
+lazy from sot_tui.engine.client import PlanTasks
+lazy from sot_tui.engine.commands import CommandContext
+lazy from sot_tui.engine.planned.agent_choice import AgentChoice
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.fleet.planned.values import PlannedTask
+lazy from sot_tui.fleet.planned.warnings.values import PlanWarning
+lazy from sot_tui.fleet.values.fleet import Fleet
 
 
 class BaseReport(NamedTuple):

@@ -1,19 +1,11 @@
 """Finds why an agent's trial has failed. No I/O."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
-from sot_tui.engine.planned.trials.script import COMMAND
-from sot_tui.fleet.lifecycle.phases import Cause
+from sot_tui.engine.planned.trials.script import COMMAND, ScriptRun
+from sot_tui.fleet.lifecycle.phases import Cause, TaskStatus
 from sot_tui.fleet.planned.warnings import trials as warnings
 from sot_tui.git.checks.output import pick_failure_line
-
-if TYPE_CHECKING:
-    from sot_tui.engine.planned.trials.script import ScriptRun
-    from sot_tui.fleet.lifecycle.phases import TaskStatus
-    from sot_tui.fleet.planned.values import PlannedTask
-    from sot_tui.fleet.planned.warnings.values import PlanWarning
+lazy from sot_tui.fleet.planned.values import PlannedTask
+lazy from sot_tui.fleet.planned.warnings.values import PlanWarning
 
 
 def describe_failed_check(task: PlannedTask, check: str | None, run: ScriptRun, *, base_fails: bool) -> PlanWarning:

@@ -1,7 +1,5 @@
 """The script that an agent on trial runs. It records the check's result in the worktree, where any agent may write."""
 
-from __future__ import annotations
-
 import os
 import shlex
 from contextlib import suppress

@@ -6,8 +6,6 @@ descriptor except its terminal, and default signal handling (Python itself ignor
 not read is buffered up to a limit and refused beyond it.
 """
 
-from __future__ import annotations
-
 import fcntl
 import os
 import select
@@ -16,17 +14,16 @@ import stat
 import struct
 import sys
 import termios
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
+lazy import ctypes
 
 from ptyprocess import PtyProcess
 
 from sot_tui.base import processes
 from sot_tui.base.process_backends import procfs
 from sot_tui.engine.terminals.capsule.capsule_protocol import QUEUE_LIMIT
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping, Sequence
 
 READ_BYTES = 1 << 16
 """Maximum bytes per `read`. A terminal returns about 4,000 bytes per system call."""
@@ -272,8 +269,6 @@ def _become_subreaper() -> None:
     """
     if sys.platform == "linux":
         with suppress(ImportError, OSError, AttributeError):
-            import ctypes  # noqa: PLC0415  (Python may be built without ctypes)
-
             ctypes.CDLL(None).prctl(_SET_CHILD_SUBREAPER, *map(ctypes.c_ulong, (1, 0, 0, 0)))
 
 

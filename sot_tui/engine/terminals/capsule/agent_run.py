@@ -3,22 +3,17 @@
 If the disk is full, the write of the exit record is retried. Stopping an agent takes at most ten seconds.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from sot_tui.engine.terminals.capsule.foreground import ForegroundJobTracker
 from sot_tui.engine.terminals.capsule.input_watch import InputWatch
 from sot_tui.engine.terminals.capsule.shell_modes import ShellModeKeeper
 from sot_tui.engine.terminals.resume.agent_watch import AgentSettingsRecorder, SuspendedAgentResumer
-
-if TYPE_CHECKING:
-    from sot_tui.base.clock import Clock
-    from sot_tui.engine.terminals.capsule.agent_process import AgentExitStatus, AgentProcess
-    from sot_tui.engine.terminals.capsule.emulation import QueuedEmulator
-    from sot_tui.engine.terminals.capsule.run_folder import AgentRunRecord, AsciicastRecorder, RunFolderWriter
-    from sot_tui.wake.terminal import ScreenSnapshot
+lazy from sot_tui.base.clock import Clock
+lazy from sot_tui.engine.terminals.capsule.agent_process import AgentExitStatus, AgentProcess
+lazy from sot_tui.engine.terminals.capsule.emulation import QueuedEmulator
+lazy from sot_tui.engine.terminals.capsule.run_folder import AgentRunRecord, AsciicastRecorder, RunFolderWriter
+lazy from sot_tui.wake.terminal import ScreenSnapshot
 
 READY_SECS = 2.0
 """An agent counts as ready at its first output, or after this long without any."""

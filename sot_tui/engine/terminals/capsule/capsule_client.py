@@ -5,14 +5,13 @@ a malformed response closes the connection; the capsule's state is then unknown,
 are transferred as the lines changed since the last snapshot. A missing response is never treated as success.
 """
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import os
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Self
+from typing import Any, Self
 
 from sot_tui.agents import terminal_status
 from sot_tui.base import peers, processes
@@ -23,13 +22,9 @@ from sot_tui.engine.terminals.capsule.write_results import WriteRefused, Written
 from sot_tui.engine.terminals.terminal_values import KeyPress, MouseInput, ScrollbackPage, TerminalSnapshot
 from sot_tui.wake import passthrough
 from sot_tui.wake.intake import InputIntake
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
-
-    from sot_tui.base.clock import Clock
-    from sot_tui.wake.default_colours import DefaultColours
-    from sot_tui.wake.terminal import ScreenSnapshot
+lazy from sot_tui.base.clock import Clock
+lazy from sot_tui.wake.default_colours import DefaultColours
+lazy from sot_tui.wake.terminal import ScreenSnapshot
 
 RESPONSE_TIMEOUT_SECS = 2.0
 """Default response timeout. It can be short because a capsule never blocks."""

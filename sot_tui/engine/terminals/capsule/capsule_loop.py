@@ -5,21 +5,15 @@ reads the agent's output (which has priority), serves clients, and feeds a limit
 emulator. None of these blocks the others.
 """
 
-from __future__ import annotations
-
 import os
 import selectors
 import signal
 from contextlib import suppress
-from typing import TYPE_CHECKING
+lazy import socket
 
 from sot_tui.engine.terminals.capsule.capsule_requests import CapsuleIdentity, CapsuleRequestHandler
 from sot_tui.engine.terminals.capsule.capsule_server import CapsuleServer
-
-if TYPE_CHECKING:
-    import socket
-
-    from sot_tui.engine.terminals.capsule.agent_run import AgentRun
+lazy from sot_tui.engine.terminals.capsule.agent_run import AgentRun
 
 _ERROR_PAUSE_SECS = 0.1
 """Pause after an unexpected exception, so that a recurring one does not busy-loop."""

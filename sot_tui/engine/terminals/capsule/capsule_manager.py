@@ -7,14 +7,12 @@ marked unreachable and never replaced. An agent that a program other than sot-tu
 alone. See docs/reference/socket.md.
 """
 
-from __future__ import annotations
-
 import asyncio
 import secrets
 import signal
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog
 from sot_tui.agents.installed import AgentUnavailable
@@ -36,14 +34,10 @@ from sot_tui.engine.terminals.row import (
 )
 from sot_tui.fleet.terminals import ENDED_BY_USER
 from sot_tui.wake.screen_lines import read_screen_lines
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.engine.executors import ThreadRunner
-    from sot_tui.engine.terminals.environment.kept_environment import RestoredEnvironment
-    from sot_tui.engine.terminals.row_table import ManagedTerminal, RowTable
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.engine.executors import ThreadRunner
+lazy from sot_tui.engine.terminals.environment.kept_environment import RestoredEnvironment
+lazy from sot_tui.engine.terminals.row_table import ManagedTerminal, RowTable
 
 RESPONSE_TIMEOUT_SECS = 2.0
 """Timeout for a capsule's response."""

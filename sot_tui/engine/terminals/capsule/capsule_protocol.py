@@ -10,22 +10,18 @@ table, `looks`. Hyperlinks are in a separate table with the same indexes. The fu
 this module, so it must stay fast to import.
 """
 
-from __future__ import annotations
-
 import json
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import lru_cache
 from itertools import groupby
 from operator import itemgetter
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from sot_tui.base import jsonline
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine.terminals.capsule import keys
 from sot_tui.engine.terminals.terminal_values import KeyPress, MouseInput
 from sot_tui.wake.cells import Cell
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 PROTOCOL_VERSION = 1
 LINE_LIMIT = 1 << 20

@@ -5,11 +5,10 @@ request `status`, which every version supports. Requests are validated here, and
 disconnected.
 """
 
-from __future__ import annotations
-
 import binascii
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from sot_tui.agents.terminal_status import NO_TERMINAL_STATUS
 from sot_tui.base import processes
@@ -18,14 +17,10 @@ from sot_tui.engine.terminals.capsule.emulation import extract_input_modes
 from sot_tui.engine.terminals.capsule.windows import TerminalWindows, WindowUse
 from sot_tui.engine.terminals.last_screen import encode_screen_metadata
 from sot_tui.wake.default_colours import THEME_UPDATES, DefaultColours
+lazy from sot_tui.engine.terminals.capsule.agent_run import AgentRun
+lazy from sot_tui.engine.terminals.capsule.capsule_server import CapsuleClientConnection
 
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Iterator
-
-    from sot_tui.engine.terminals.capsule.agent_run import AgentRun
-    from sot_tui.engine.terminals.capsule.capsule_server import CapsuleClientConnection
-
-    Op = Callable[[CapsuleClientConnection, dict[str, Any]], Iterable[dict[str, object]]]
+type Op = Callable[[CapsuleClientConnection, dict[str, Any]], Iterable[dict[str, object]]]
 
 PASTE_TIMEOUT_SECS = 10.0
 """A multi-part paste is abandoned if its next part does not arrive within this time."""

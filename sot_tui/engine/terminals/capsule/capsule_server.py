@@ -6,23 +6,18 @@ sent, so each client buffers at most one response and none can block the agent's
 `capsule_requests`.
 """
 
-from __future__ import annotations
-
 import os
 import selectors
 import socket
 import stat
+from collections.abc import Callable, Iterable
 from contextlib import suppress
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from sot_tui.base import paths, peers, processes
 from sot_tui.engine.terminals.capsule import capsule_protocol
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
-
-    from sot_tui.agents.terminal_status import TerminalStatus
-    from sot_tui.base.disk import Disk
+lazy from sot_tui.agents.terminal_status import TerminalStatus
+lazy from sot_tui.base.disk import Disk
 
 VIEWERS_LIMIT = 32
 """Maximum number of clients. A further one is refused, unless another process holds too many connections."""

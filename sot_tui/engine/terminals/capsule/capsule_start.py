@@ -8,15 +8,13 @@ An agent finds out which terminal it runs in by reading the capsule's command li
 overwrite argv[0], so a capsule is also recognized by its module name.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess
 import sys
+from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
 
 from sot_tui.agents import conversations
 from sot_tui.base import paths, processes
@@ -24,11 +22,7 @@ from sot_tui.base.errors import describe_error
 from sot_tui.base.text import sanitize_line
 from sot_tui.engine.outcomes.missing_folders import explain_missing_folder
 from sot_tui.engine.terminals.capsule import capsule_protocol
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.base.disk import Disk
+lazy from sot_tui.base.disk import Disk
 
 START_SECS = 120.0
 """Timeout for a capsule to report whether it started. It is long, since a busy machine must not fail a start."""

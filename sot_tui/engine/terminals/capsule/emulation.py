@@ -6,22 +6,15 @@ as with any slow terminal. An exception in the emulator loses only the screen co
 redraw.
 """
 
-from __future__ import annotations
-
 from collections import deque
+from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING
 
 from sot_tui.engine.terminals.terminal_values import TerminalInputModes
 from sot_tui.wake.default_colours import DARK
 from sot_tui.wake.terminal import ScreenSnapshot, TerminalEmulator
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.engine.terminals.capsule.capsule_protocol import CellRow
-    from sot_tui.wake.buffer.grid import ScreenGrid
-
+lazy from sot_tui.engine.terminals.capsule.capsule_protocol import CellRow
+lazy from sot_tui.wake.buffer.grid import ScreenGrid
 
 LAG_LIMIT = 1 << 18
 """Queued bytes at which reading pauses: about 0.2 s of emulation."""

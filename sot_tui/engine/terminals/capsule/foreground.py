@@ -5,23 +5,17 @@ that job is in the foreground: not while it is suspended, and not after it exits
 If the job is a wrapper around a known agent, the report expires when that agent exits.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Sequence
 from itertools import islice
-from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog, terminal_status
 from sot_tui.agents.report import NAME_LIMIT
 from sot_tui.agents.terminal_status import NO_TERMINAL_STATUS
 from sot_tui.base import processes
 from sot_tui.engine.terminals.capsule import shell_jobs
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.base.clock import Clock
-    from sot_tui.engine.terminals.capsule.agent_process import AgentProcess
+lazy from sot_tui.base.clock import Clock
+lazy from sot_tui.engine.terminals.capsule.agent_process import AgentProcess
 
 POLL_DELAY_SECS = 0.2
 """Delay between terminal activity and polling the foreground job. A shell has started its job by then."""

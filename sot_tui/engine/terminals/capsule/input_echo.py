@@ -10,16 +10,11 @@ An agent may read a key long before it draws it. Text counts as shown once the c
 Any other key counts as shown at the next output. Agents ignore some input, so every doubt has an end.
 """
 
-from __future__ import annotations
-
 import re
-from typing import TYPE_CHECKING
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.wake.cells import join_cell_text
-
-if TYPE_CHECKING:
-    from sot_tui.wake.terminal import ScreenSnapshot
+lazy from sot_tui.wake.terminal import ScreenSnapshot
 
 KEY_SECS = 5.0
 """The wait for a key or click of the user's that may well have no effect, such as an arrow in an empty box."""

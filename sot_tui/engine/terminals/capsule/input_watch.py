@@ -3,18 +3,13 @@
 It runs in the capsule, because only that sees the keys of every window, and outlives an engine that was typing.
 """
 
-from __future__ import annotations
+from typing import NamedTuple
 
-from typing import TYPE_CHECKING
-
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.engine.terminals.capsule.input_echo import KEY_SECS, InputEcho
 from sot_tui.wake.intake import InputIntake
-
-if TYPE_CHECKING:
-    from sot_tui.base.clock import Clock
-    from sot_tui.engine.terminals.capsule.agent_process import AgentProcess
-    from sot_tui.wake.terminal import ScreenSnapshot
+lazy from sot_tui.base.clock import Clock
+lazy from sot_tui.engine.terminals.capsule.agent_process import AgentProcess
+lazy from sot_tui.wake.terminal import ScreenSnapshot
 
 _ESC = b"\x1b"
 RESIZE_SECS = 1.0

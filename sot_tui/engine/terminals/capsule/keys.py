@@ -5,13 +5,9 @@ protocol, so Shift+Enter is sent as Alt+Enter, which the agents treat as a line 
 it can neither end the bracketed paste nor inject key presses.
 """
 
-from __future__ import annotations
-
 import re
-from typing import TYPE_CHECKING
 
-if TYPE_CHECKING:
-    from sot_tui.engine.terminals.terminal_values import KeyPress, MouseInput, TerminalInputModes
+lazy from sot_tui.engine.terminals.terminal_values import KeyPress, MouseInput, TerminalInputModes
 
 _LETTERED = {"up": "A", "down": "B", "right": "C", "left": "D", "end": "F", "home": "H"}
 """Keys that are `CSI letter`, and `SS3 letter` in application cursor mode."""

@@ -9,8 +9,6 @@ nothing runs) or 70 (another capsule holds the lock). A capsule imports no scree
 file or socket that another user could open.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

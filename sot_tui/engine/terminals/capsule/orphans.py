@@ -6,20 +6,15 @@ and boot id in `run.json`. A process that cannot be identified for certain is le
 only once its agent is known to be gone and that is recorded on disk. Callers hold the terminal's lock.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.process_proof import UNREADABLE_FIELD, ProcessInfoProvider
 from sot_tui.engine.terminals.capsule import run_folder
-
-if TYPE_CHECKING:
-    from sot_tui.base.clock import Clock
-    from sot_tui.base.disk import Disk
+lazy from sot_tui.base.clock import Clock
+lazy from sot_tui.base.disk import Disk
 
 SIGNAL_WAIT_SECS = 2.0
 """How long to wait after SIGTERM, and again after SIGKILL."""

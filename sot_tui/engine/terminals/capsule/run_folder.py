@@ -9,15 +9,13 @@ A run keeps at most the newest 16 MiB of its recording, and a terminal keeps fiv
 that this module creates.
 """
 
-from __future__ import annotations
-
 import codecs
 import json
 import os
 import re
 import stat
 from contextlib import suppress
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from sot_tui.base import config, json_file
 from sot_tui.base.errors import UnreadableError
@@ -25,11 +23,9 @@ from sot_tui.base.json_values import decode_stored
 from sot_tui.base.paths import make_folder
 from sot_tui.base.process_proof import UNREADABLE_FIELD
 from sot_tui.engine.terminals import last_screen
-
-if TYPE_CHECKING:
-    from sot_tui.base.clock import Clock
-    from sot_tui.base.disk import Disk
-    from sot_tui.wake.terminal import ScreenSnapshot
+lazy from sot_tui.base.clock import Clock
+lazy from sot_tui.base.disk import Disk
+lazy from sot_tui.wake.terminal import ScreenSnapshot
 
 RUN_LIMIT_BYTES = 16 << 20
 RUNS_KEPT = 5

@@ -1,17 +1,12 @@
 """Finds out which command a shell is running."""
 
-from __future__ import annotations
-
 import os
+from collections.abc import Sequence
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog
 from sot_tui.base import processes
 from sot_tui.base.text import sanitize_line
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
 
 _MAX_PROCESSES = 32
 _COMMAND_CHARS = 100

@@ -4,22 +4,17 @@ That happens when the job is killed, crashes, or is stopped by a signal that it 
 how a job ended, so all are treated alike: one that has cleaned up leaves nothing to undo.
 """
 
-from __future__ import annotations
-
 import os
 from functools import partial
-from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog
 from sot_tui.base import processes
 from sot_tui.engine.terminals.capsule.shell_jobs import process_group_exists
 from sot_tui.wake.buffer import job_modes
-
-if TYPE_CHECKING:
-    from sot_tui.base.clock import Clock
-    from sot_tui.engine.terminals.capsule.agent_process import AgentProcess
-    from sot_tui.engine.terminals.capsule.emulation import QueuedEmulator
-    from sot_tui.wake.buffer.grid import ScreenGrid
+lazy from sot_tui.base.clock import Clock
+lazy from sot_tui.engine.terminals.capsule.agent_process import AgentProcess
+lazy from sot_tui.engine.terminals.capsule.emulation import QueuedEmulator
+lazy from sot_tui.wake.buffer.grid import ScreenGrid
 
 BRIEF_JOB_SECS = 0.1
 """A job that is over this soon, such as `tput civis`, is run for the modes that it leaves behind."""

@@ -1,15 +1,8 @@
 """Tells a shell that is in use from one that can be reused, or closed with its agent."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
-from sot_tui.engine.terminals.row import FINAL_PHASES, TerminalPhase, TerminalRequestRefused
-
-if TYPE_CHECKING:
-    from sot_tui.agents.terminal_status import TerminalStatus
-    from sot_tui.engine.terminals.row import Row
-    from sot_tui.engine.terminals.row_screens import RowScreens
+from sot_tui.engine.terminals.row import FINAL_PHASES, Row, TerminalPhase, TerminalRequestRefused
+lazy from sot_tui.agents.terminal_status import TerminalStatus
+lazy from sot_tui.engine.terminals.row_screens import RowScreens
 
 
 def name_running_command(signs: TerminalStatus) -> str:

@@ -4,21 +4,15 @@ The capsule moves itself before it starts the agent, so all of the row's process
 there is no user manager, or it refuses or does not respond, the row stays in the cgroup where it was started.
 """
 
-from __future__ import annotations
-
 import os
 import re
+from collections.abc import Mapping
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from sot_tui.base import runner
 from sot_tui.base.process_backends import procfs
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.base.clock import Clock
-    from sot_tui.base.disk import Disk
+lazy from sot_tui.base.clock import Clock
+lazy from sot_tui.base.disk import Disk
 
 CALL_SECS = 4.0
 MOVE_SECS = 2.0

@@ -4,12 +4,9 @@ A window in which the user types always may. One that only watches may if it was
 types in the terminal from another. So two windows of different sizes never take it from each other in turn.
 """
 
-from __future__ import annotations
+from typing import NamedTuple
 
-from typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from sot_tui.engine.terminals.capsule.capsule_server import CapsuleClientConnection
+lazy from sot_tui.engine.terminals.capsule.capsule_server import CapsuleClientConnection
 
 
 class WindowUse(NamedTuple):

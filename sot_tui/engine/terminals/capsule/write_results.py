@@ -3,8 +3,6 @@
 These stay inside the daemon. The capsule's response has an `error` or none, which `CapsuleClient` translates.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 

@@ -1,7 +1,5 @@
 """Passes a dashboard's colours on to the running terminals, and stores them for those that start later."""
 
-from __future__ import annotations
-
 import asyncio
 
 from sot_tui.engine.command_types.command import CommandOutcome

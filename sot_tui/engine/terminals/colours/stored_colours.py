@@ -3,18 +3,12 @@
 Agents ask for them as they start, when no dashboard shows their terminal yet. So each new capsule reads this file.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Mapping
 
 from sot_tui.base import config, paths
 from sot_tui.base.json_file import JsonFile
 from sot_tui.wake.default_colours import DARK, LIGHT, DefaultColours
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.base.disk import Disk
+lazy from sot_tui.base.disk import Disk
 
 _LIGHT_THEME_ENDINGS = ("-light", "-latte", "-dawn")
 """Only a dashboard has the themes themselves."""

@@ -1,15 +1,9 @@
 """The accounts of an agent. Each has its own config folder, which a variable selects."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Mapping
 
 from sot_tui.agents import catalog
 from sot_tui.agents.definition import AgentDefinition, expand_home
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
 
 DEFAULT_ACCOUNT = "default"
 """The account that an agent uses when nothing is set. An empty name leaves the choice to the user's shell."""

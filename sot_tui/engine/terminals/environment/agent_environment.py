@@ -4,12 +4,10 @@ An agent inherits what the user's shell has, minus the variables that identify a
 sockets and secrets, and sot-tui's per-process variables.
 """
 
-from __future__ import annotations
-
 import os
 import re
+from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog
 from sot_tui.agents.definition import AgentDefinition, expand_home
@@ -20,11 +18,7 @@ from sot_tui.git import project_environment
 from sot_tui.git.shell.running import COMMANDS_VARIABLE, NEW_VARIABLE, NO_TMUX_SERVER
 from sot_tui.git.working_copy.build_folders import drop_worktree_builds
 from sot_tui.git.working_copy.environment import WORKTREE_VARIABLES, count_own_path_entries
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.engine.terminals.row import Row
+lazy from sot_tui.engine.terminals.row import Row
 
 _NEVER_INHERITED = frozenset(
     {

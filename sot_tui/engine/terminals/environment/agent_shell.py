@@ -1,12 +1,10 @@
 """Finds out what an agent would get if the user typed its name in a folder. It runs their shell, so it blocks."""
 
-from __future__ import annotations
-
 import os
 import shutil
+from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog, custom_agents
 from sot_tui.base.errors import SotError, describe_error
@@ -17,13 +15,9 @@ from sot_tui.git.shell import agent_call, variables
 from sot_tui.git.shell.running import UserShell
 from sot_tui.git.working_copy.environment import find_working_copy
 from sot_tui.git.worktrees import join_names_with_limit
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.agents.definition import AgentDefinition
-    from sot_tui.comm.home import CommHome
-    from sot_tui.engine.terminals.row import NewTerminalSpec, Row
+lazy from sot_tui.agents.definition import AgentDefinition
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.engine.terminals.row import NewTerminalSpec, Row
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,10 +1,8 @@
 """Finds the copies of a project's files that the user's deny rules must cover when an agent starts."""
 
-from __future__ import annotations
-
 import os
+from collections.abc import Mapping
 from functools import partial
-from typing import TYPE_CHECKING
 
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.carried_rules import ProjectCopies
@@ -13,12 +11,8 @@ from sot_tui.base import paths
 from sot_tui.base.errors import SotError
 from sot_tui.git import git, ignored_files, side_folders, worktrees
 from sot_tui.git.reviews.reviewer_run import locate_agent
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.agents.definition import Argv
-    from sot_tui.engine.terminals.row import Row
+lazy from sot_tui.agents.definition import Argv
+lazy from sot_tui.engine.terminals.row import Row
 
 
 def add_deny_rules(setup: Argv, row: Row, options: Argv, environ: Mapping[str, str]) -> Argv:

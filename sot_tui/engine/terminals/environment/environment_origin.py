@@ -5,10 +5,8 @@ manager, or for a request over ssh, it is completed from the login shell. Enviro
 sent, logged or stored. `agent_shell` adds what the shell has in the project's folder.
 """
 
-from __future__ import annotations
-
 import os
-from typing import TYPE_CHECKING
+from collections.abc import Mapping
 
 from sot_tui.agents import catalog, custom_agents
 from sot_tui.base import paths, processes, runner
@@ -16,11 +14,7 @@ from sot_tui.engine.terminals.environment.agent_environment import is_user_varia
 from sot_tui.git.shell import running, variables
 from sot_tui.identity import user_check
 from sot_tui.setup.services import LAUNCHD_LABEL
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.comm.home import CommHome
+lazy from sot_tui.comm.home import CommHome
 
 COMMAND_TIMEOUT_SECS = 4.0
 """How long tmux may take to answer."""

@@ -4,11 +4,10 @@ We store the names of its variables, and a short checksum of each value. A new s
 user's start-up files set. Any other value is taken from a running process, and only if it has that checksum.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Mapping, Sequence
 from hashlib import sha256
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from sot_tui.agents import catalog
 from sot_tui.engine.terminals.environment import agent_environment, agent_shell
@@ -16,12 +15,8 @@ from sot_tui.fleet.planned.task_file import KeptEnvironment
 from sot_tui.git import project_environment
 from sot_tui.git.shell.running import COMMANDS_VARIABLE, EXPORTS_VARIABLE, NEW_VARIABLE, SHELL_VARIABLE
 from sot_tui.git.worktrees import join_names_with_limit
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.git.shell.variables import ShellVariables
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.git.shell.variables import ShellVariables
 
 ADDED_VARIABLE = "_SOT_ADDED"
 """In a terminal, the names of the variables that its start has set. The next start sets them again."""

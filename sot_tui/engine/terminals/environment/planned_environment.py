@@ -4,25 +4,19 @@ The variables live in a small process, the keeper, where any later engine can re
 `kept_environment` rebuilds them.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys
 import threading
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
-from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog
 from sot_tui.base.errors import SotError
 from sot_tui.engine.terminals.environment import agent_shell, environment_origin, kept_environment
 from sot_tui.fleet.planned import task_file
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.fleet.planned.task_file import StoredTask
+from sot_tui.fleet.planned.task_file import StoredTask
+lazy from sot_tui.comm.home import CommHome
 
 KEEPER_POLL_SECS = 10.0
 _TOKEN_VARIABLE = "_SOT_KEEPER"  # noqa: S105  (no password)

@@ -1,10 +1,8 @@
 """Stores the record of a terminal's environment, and applies `kept_environment` to it. All of this blocks."""
 
-from __future__ import annotations
-
 import os
+from collections.abc import Iterable, Mapping
 from glob import escape, glob
-from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog, conversations
 from sot_tui.base import paths
@@ -20,12 +18,8 @@ from sot_tui.engine.terminals.environment import (
 from sot_tui.engine.terminals.environment.kept_environment import ADDED_VARIABLE, EnvironmentRecord, RestoredEnvironment
 from sot_tui.fleet.planned.task_file import KeptEnvironment
 from sot_tui.git.shell.running import SHELL_VARIABLE
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
-
-    from sot_tui.comm.home import CommHome
-    from sot_tui.engine.terminals.row import Row
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.engine.terminals.row import Row
 
 
 class TerminalEnvironments:

@@ -1,17 +1,11 @@
 """Says where the definition by which a screen is judged comes from."""
 
-from __future__ import annotations
-
 import os
-from typing import TYPE_CHECKING
+from collections.abc import Mapping
 
 from sot_tui.agents import catalog
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.agents.custom_agents import LoadedAgentDefinitions
-    from sot_tui.agents.definition import AgentDefinition
+lazy from sot_tui.agents.custom_agents import LoadedAgentDefinitions
+lazy from sot_tui.agents.definition import AgentDefinition
 
 
 def describe_definition(used: AgentDefinition, on_disk: LoadedAgentDefinitions, environ: Mapping[str, str]) -> str:

@@ -1,8 +1,6 @@
 """Explains the screen of a running agent for `sot-tui explain`, by the definition that this engine acts on."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Mapping
 
 from sot_tui.agents import input_boxes
 from sot_tui.engine.prompts import keyboard
@@ -12,14 +10,10 @@ from sot_tui.fleet.explanation import StateExplanationLine
 from sot_tui.fleet.terminals import agent_kind_in_terminal
 from sot_tui.wake import dialog, policy
 from sot_tui.wake.screen_explanation import explain_screen
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.agents.definition import AgentDefinition
-    from sot_tui.engine.terminals.row_manager import RowManager
-    from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
-    from sot_tui.fleet.values.terminals import RowSnapshot
+lazy from sot_tui.agents.definition import AgentDefinition
+lazy from sot_tui.engine.terminals.row_manager import RowManager
+lazy from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
+lazy from sot_tui.fleet.values.terminals import RowSnapshot
 
 _ALLOWED = "its screen allows typing one"
 _ALLOWED_IF_STILL = f"{_ALLOWED}, if it holds still"

@@ -5,11 +5,8 @@ layout while it runs. So a run counts as understood for good once its input box 
 Until then, a screen counts against it only if the agent is ready for input, and the user cannot have opened it.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
 
 from sot_tui.agents import abilities, input_boxes
 from sot_tui.agents.report import BLOCKED, IDLE, WORKING
@@ -18,12 +15,10 @@ from sot_tui.engine.terminals.capsule.emulation import extract_input_modes
 from sot_tui.fleet.turns.last_turn import get_turn
 from sot_tui.wake import choices, input_box, prompt
 from sot_tui.wake.screen_lines import read_screen_lines
-
-if TYPE_CHECKING:
-    from sot_tui.agents.definition import AgentDefinition
-    from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
-    from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.wake.terminal import ScreenSnapshot
+lazy from sot_tui.agents.definition import AgentDefinition
+lazy from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
+lazy from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.wake.terminal import ScreenSnapshot
 
 PATIENCE_SECS = 15.0
 """How long a doubt must last before it is reported. A starting agent draws its screen in steps."""

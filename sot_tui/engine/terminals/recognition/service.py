@@ -1,8 +1,6 @@
 """Applies edits of the agents' definitions, and publishes which screens and logs we do not understand."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Callable
 
 from sot_tui.agents import custom_agents
 from sot_tui.engine.features import add_service
@@ -11,14 +9,10 @@ from sot_tui.engine.terminals.row import TerminalRequestRefused
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet.reading import format_warnings
 from sot_tui.fleet.roster import get_roster
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.engine.core import EngineCore
-    from sot_tui.engine.terminals.recognition.screen_check import ScreenCheck
-    from sot_tui.engine.terminals.row_manager import RowManager
-    from sot_tui.fleet.agent_view import AgentView
+lazy from sot_tui.engine.core import EngineCore
+lazy from sot_tui.engine.terminals.recognition.screen_check import ScreenCheck
+lazy from sot_tui.engine.terminals.row_manager import RowManager
+lazy from sot_tui.fleet.agent_view import AgentView
 
 POLL_SECS = 4.0
 SETTLE_SECS = 25.0
@@ -98,8 +92,6 @@ class FormatWatcher:
         # An agent that the user has started in a shell may run a subcommand, which has no input box.
         if row is None or not row.is_agent or agent.is_setting_up:
             return None
-        from sot_tui.engine.terminals.recognition.screen_check import ScreenCheck  # noqa: PLC0415  (not needed to draw the first list)
-
         definition = rows.get_definition(row.agent)
         run = (row.id, row.run_stamp)
         if run not in self._checks or self._checks[run].definition != definition:

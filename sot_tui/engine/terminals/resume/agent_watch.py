@@ -3,24 +3,18 @@
 This code runs in the process that hosts the agent's terminal.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import signal
+from collections.abc import Callable
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog, chosen_model, permission_modes
 from sot_tui.wake.cells import join_cell_text
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.agents.definition import AgentDefinition
-    from sot_tui.base.disk import Disk
-    from sot_tui.engine.terminals.capsule.agent_process import AgentProcess
-    from sot_tui.wake.terminal import ScreenSnapshot
+lazy from sot_tui.agents.definition import AgentDefinition
+lazy from sot_tui.base.disk import Disk
+lazy from sot_tui.engine.terminals.capsule.agent_process import AgentProcess
+lazy from sot_tui.wake.terminal import ScreenSnapshot
 
 CONTINUE_AFTER_SECS = (0.2, 0.5, 1.0, 2.0, 4.0, 8.0)
 """Delays after Ctrl+Z at which SIGCONT is sent. It is repeated, because we cannot tell when the agent has stopped."""

@@ -5,18 +5,13 @@ only at its first prompt. So the terminal keeps a snapshot of the original, and 
 original itself would not do, since it may have gone on in another terminal.
 """
 
-from __future__ import annotations
-
 import os
 from glob import escape, glob
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from sot_tui.agents import conversations
-
-if TYPE_CHECKING:
-    from sot_tui.agents.definition import AgentDefinition, Argv
-    from sot_tui.base.disk import Disk
+lazy from sot_tui.agents.definition import AgentDefinition, Argv
+lazy from sot_tui.base.disk import Disk
 
 
 def build_fork_arguments(definition: AgentDefinition, original: str) -> Argv:

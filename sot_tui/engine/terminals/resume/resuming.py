@@ -1,10 +1,8 @@
 """Determines which conversation a restarted agent resumes, and that conversation's last permission mode and model."""
 
-from __future__ import annotations
-
 import os
+from collections.abc import Mapping
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from sot_tui.agents import arguments, chosen_model, conversations, permission_modes, unreported_conversations
 from sot_tui.agents.adapters.lookup import get_adapter
@@ -12,13 +10,9 @@ from sot_tui.base.errors import UnreadableError
 from sot_tui.engine.terminals import last_screen
 from sot_tui.engine.terminals.capsule import run_folder
 from sot_tui.engine.terminals.resume import forks
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.agents.definition import AgentDefinition, Argv
-    from sot_tui.comm.home import CommHome
-    from sot_tui.engine.terminals.row import Row
+lazy from sot_tui.agents.definition import AgentDefinition, Argv
+lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.engine.terminals.row import Row
 
 
 def find_latest_conversation_id(

@@ -1,7 +1,5 @@
 """The warnings about a plan's agents: their questions, their modes, and what their sandboxes forbid."""
 
-from __future__ import annotations
-
 import os
 
 from sot_tui.agents import catalog

@@ -1,7 +1,5 @@
 """The warnings about guards that are weaker than the user's usual ones. `fleet/planned/guards.py` finds those."""
 
-from __future__ import annotations
-
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.base.text import sanitize_line
 from sot_tui.fleet.planned.agents import name_agent

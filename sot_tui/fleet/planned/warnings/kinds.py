@@ -1,7 +1,5 @@
 """Finds the kind of a warning, which may have come from another machine."""
 
-from __future__ import annotations
-
 from sot_tui.fleet.planned.warnings import agents, guards, lists, machine, project, servers, trials
 from sot_tui.fleet.planned.warnings.values import PlanWarning, WarningKind
 

@@ -1,14 +1,11 @@
 """The warnings about how a list is read, and about lines that may have run before."""
 
-from __future__ import annotations
+from collections.abc import Iterable, Sequence
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
 from sot_tui.fleet.planned.task_list import RUNS
 from sot_tui.fleet.planned.warnings.values import PlanWarning, Solution, WarningKind
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
 
 _QUOTE_CHARS = 40
 _SKIP = "To leave it out: --skip {line}"

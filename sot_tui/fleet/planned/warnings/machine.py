@@ -1,7 +1,5 @@
 """The warnings about the machine on which a plan runs: what would refuse a start, and what a reboot would do."""
 
-from __future__ import annotations
-
 from sot_tui.fleet.planned.warnings.values import PlanWarning, WarningKind
 
 _DOCTOR = "Run sot-tui doctor"

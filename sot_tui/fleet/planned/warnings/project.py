@@ -1,7 +1,5 @@
 """The warnings about a plan's project: its set-up and check, the files that worktrees lack, and its base."""
 
-from __future__ import annotations
-
 from sot_tui.base.text import sanitize_line
 from sot_tui.fleet.planned.warnings.values import PlanWarning, Solution, WarningKind
 

@@ -1,7 +1,5 @@
 """The warnings about what a server lacks, in a project's copy or in a clone that the user has made there."""
 
-from __future__ import annotations
-
 from sot_tui.agents import catalog
 from sot_tui.base.plurals import pluralize
 from sot_tui.fleet.planned.agents import name_agent

@@ -1,15 +1,10 @@
 """The warnings about an agent's trial, which shows whether it can run the project's check by itself."""
 
-from __future__ import annotations
-
 from sot_tui.agents import catalog
 from sot_tui.agents.adapters.lookup import get_adapter
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.planned.agents import name_agent
 from sot_tui.fleet.planned.warnings.values import PlanWarning, Solution, WarningKind
-
-if TYPE_CHECKING:
-    from sot_tui.fleet.planned.values import PlannedTask
+lazy from sot_tui.fleet.planned.values import PlannedTask
 
 _FIX_FIRST = "Fix that first"
 

@@ -1,10 +1,7 @@
 """A plan's warning, and the kind that says what the user can do about it in a dashboard and in a shell."""
 
-from __future__ import annotations
-
 from enum import Enum
-
-from sot_tui.base.light_typing import NamedTuple
+from typing import NamedTuple
 
 
 class PlanWarning(NamedTuple):

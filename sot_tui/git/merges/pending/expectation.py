@@ -1,14 +1,10 @@
 """What is expected of a landing, and the few lines that say so in the dashboard and the command. No I/O."""
 
-from __future__ import annotations
-
 from collections import Counter
+from collections.abc import Iterable, Mapping, Sequence
+from typing import NamedTuple
 
 from sot_tui.base.clock import format_age
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping, Sequence
 
 RESUME_HINT = "An ended agent can be resumed from the history"
 """What an undo says, unless the engine resumes the agents itself."""

@@ -3,23 +3,16 @@
 `servers/receiving.py` does the rest once home has the result.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Sequence
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.git import git
 from sot_tui.git.merges import locking, moving, wording
-from sot_tui.git.merges.context import MergeResult, MergeStage
+from sot_tui.git.merges.context import MergeContext, MergeResult, MergeStage
+from sot_tui.git.merges.moving import BuiltTask
 from sot_tui.git.merges.pending import offers
 from sot_tui.git.merges.pending.offers import OFFERED_REFS, Offer, OfferedTask
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.git.merges.context import MergeContext
-    from sot_tui.git.merges.moving import BuiltTask
 
 
 def offer_chain(context: MergeContext, chain: Sequence[BuiltTask], old: str, home: str) -> MergeResult:

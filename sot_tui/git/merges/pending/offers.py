@@ -4,17 +4,14 @@ A project that was sent to a server has a *copy* there, and the machine that sen
 copy moves no branch and removes no worktree. It is only *offered*, and has landed once home has it.
 """
 
-from __future__ import annotations
+from collections.abc import Mapping
+from typing import NamedTuple
 
-from sot_tui.agents.sessions.turn_mark import TurnMark  # noqa: TC001  (decoding uses it)
+from sot_tui.agents.sessions.turn_mark import TurnMark
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
 from sot_tui.base.json_file import JsonFile, stored_as
 from sot_tui.base.json_values import encode_value
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
 
 OFFERED_REFS = "refs/sot-tui/offered"
 """Each offer's commit is kept as `OFFERED_REFS/COMMIT`, from where home fetches it."""

@@ -4,17 +4,12 @@ A file counts only while its command holds a lock on it. So the notice outlasts 
 engine, and ends with the command, even if that is killed.
 """
 
-from __future__ import annotations
-
 import fcntl
 import os
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 
 from sot_tui.base import paths
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Mapping
 
 _SUFFIX = ".folders"
 

@@ -1,19 +1,12 @@
 """Has the tasks of a landing judged together by the target's hooks, and finds the task that they refuse."""
 
-from __future__ import annotations
-
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.git.merges import hooks
-from sot_tui.git.merges.blame import find_first_failure
-from sot_tui.git.merges.context import MergeFailureReason, MergeStoppedError
+from sot_tui.git.merges.blame import LandingChecks, find_first_failure
+from sot_tui.git.merges.context import MergeFailureReason, MergeResult, MergeStoppedError
 from sot_tui.git.merges.plan import SQUASH
 from sot_tui.git.merges.vetting.hook_verdict import HookEdits, WholeChange
-
-if TYPE_CHECKING:
-    from sot_tui.git.merges.blame import LandingChecks
-    from sot_tui.git.merges.context import MergeResult
-    from sot_tui.git.merges.moving import BuiltTask
-    from sot_tui.git.merges.workbench import Workbench
+lazy from sot_tui.git.merges.moving import BuiltTask
+lazy from sot_tui.git.merges.workbench import Workbench
 
 _NO_TASKS_FAULT = frozenset({MergeFailureReason.CANCELLED, MergeFailureReason.PROJECT})
 

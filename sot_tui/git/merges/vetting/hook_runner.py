@@ -4,28 +4,22 @@ The work must not choose its own judge. So while a hook runs, the files that def
 them. The index still has the work's versions, so that `git diff --cached` shows the whole change.
 """
 
-from __future__ import annotations
-
 import os
 import re
+from collections.abc import Collection, Iterator
 from contextlib import contextmanager
+lazy import shutil
 
 from sot_tui.base.disk import Disk
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.git import git
 from sot_tui.git.git_commands.failures import describe_failure
 from sot_tui.git.ignored_files import DEPENDENCY_FOLDERS
 from sot_tui.git.merges import hooks, inspection, prompts, wording
-from sot_tui.git.merges.context import MergeFailureReason, MergeStoppedError
+from sot_tui.git.merges.context import CommandExitAndOutput, MergeFailureReason, MergeStoppedError
 from sot_tui.git.side_folders import delete_path
 from sot_tui.git.untrusted import trees
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Iterator
-
-    from sot_tui.git.merges.context import CommandExitAndOutput
-    from sot_tui.git.merges.plan import MergePlan
-    from sot_tui.git.merges.scratch import ScratchWorktree
+lazy from sot_tui.git.merges.plan import MergePlan
+lazy from sot_tui.git.merges.scratch import ScratchWorktree
 
 _HOOK_SETTINGS = re.compile(
     r"\.husky/.*|\.lefthook/.*|(?:\.|\.config/)?lefthook(?:-local)?\.\w+|\.pre-commit-config\.ya?ml|prek\.toml"
@@ -113,8 +107,6 @@ def _list_named_scripts(text: str, entries: dict[str, trees.TreeEntry]) -> set[s
 @contextmanager
 def _using_targets_hook_files(scratch: ScratchWorktree) -> Iterator[dict[str, str]]:
     """Put the target's hook files in place of the staged ones, and yield variables that hide that from git."""
-    import shutil  # noqa: PLC0415  (slow to import)
-
     tip = scratch.plan.target_tip
     changed = scratch.read_git_output("diff-index", "--cached", "--name-only", "-z", tip, "--").split("\0")
     names = select_hook_files(scratch.plan, list(filter(None, changed)))

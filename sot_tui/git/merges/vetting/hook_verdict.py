@@ -4,17 +4,13 @@
 A key that one commit adds and the next takes out is not in that change, so the hook also sees that commit alone.
 """
 
-from __future__ import annotations
+from collections.abc import Collection
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.git import git
 from sot_tui.git.merges import hooks, inspection
 from sot_tui.git.merges.vetting import hook_runner
-
-if TYPE_CHECKING:
-    from collections.abc import Collection
-
-    from sot_tui.git.merges.scratch import ScratchWorktree
+lazy from sot_tui.git.merges.scratch import ScratchWorktree
 
 _EDITS_SUBJECT = "Apply the edits of the pre-commit hook"
 _TYPED_EDITS_SUBJECT = "style: apply the edits of the pre-commit hook"

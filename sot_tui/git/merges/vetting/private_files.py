@@ -3,18 +3,14 @@
 Its functions raise SotError or OSError.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Collection, Iterable, Sequence
+from typing import NamedTuple
 
 from sot_tui.base import paths
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.git import git, ignored_files
 from sot_tui.git.untrusted import trees
 from sot_tui.git.working_copy import disposable, question
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Iterable, Sequence
 
 
 class WrittenFile(NamedTuple):

@@ -5,13 +5,11 @@ GitHub tells that it was closed. Once it is over, each task is looked for by its
 request's plan listed.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Sequence
 
-from sot_tui.agents.occupant import find_turn_mark
+from sot_tui.agents.occupant import AgentOrShellInFolder, find_turn_mark
 from sot_tui.base.errors import RefusedError, SotError, describe_error
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.plurals import pluralize
 from sot_tui.base.text import sanitize_line
 from sot_tui.git import git
@@ -22,17 +20,19 @@ from sot_tui.git.merges.records import log_merge_event
 from sot_tui.git.pulls import matching, push
 from sot_tui.git.pulls.cache import PullRequestCache
 from sot_tui.git.pulls.combined.verdicts import UpstreamSearch
-from sot_tui.git.pulls.values import CLOSED, MERGED, RequestEnd, ReturnedTask
+from sot_tui.git.pulls.values import (
+    CLOSED,
+    MERGED,
+    CombinedRequest,
+    CombinedTask,
+    PullRequest,
+    RequestEnd,
+    ReturnedTask,
+)
 from sot_tui.git.remove_worktree import RemovalConsent
 from sot_tui.git.timed_process import GitReader
 from sot_tui.git.worktrees import join_names_with_limit
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.agents.occupant import AgentOrShellInFolder
-    from sot_tui.git.merges.context import MergeContext
-    from sot_tui.git.pulls.values import CombinedRequest, CombinedTask, PullRequest
+lazy from sot_tui.git.merges.context import MergeContext
 
 _SENT_REFS = "refs/sot-tui/sent"
 

@@ -1,14 +1,8 @@
 """Finds the address at which a forge opens a request for a pushed branch, and points it at the target. No I/O."""
 
-from __future__ import annotations
-
 import re
+from collections.abc import Sequence
 from urllib.parse import quote
-
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
 
 _ADDRESS = re.compile(r"https?://[!-~]+")
 _FORMS_WITH_TARGET = {

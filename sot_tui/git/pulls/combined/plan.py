@@ -1,20 +1,16 @@
 """Works out where a combined pull request is pushed, what it publishes, and whether it updates an open one."""
 
-from __future__ import annotations
+from collections.abc import Sequence
+from typing import NamedTuple
 
 from sot_tui.base.errors import SotError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import short_hash
 from sot_tui.git import gh, git
 from sot_tui.git.merges import wording
 from sot_tui.git.pulls import push, query, remotes
 from sot_tui.git.worktrees import join_names_with_limit
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.git.merges.plan import MergePlan
-    from sot_tui.git.pulls.values import CombinedRequest, GitHubRepository
+lazy from sot_tui.git.merges.plan import MergePlan
+lazy from sot_tui.git.pulls.values import CombinedRequest, GitHubRepository
 
 BRANCH_PREFIX = "tasks/"
 

@@ -3,39 +3,32 @@
 Exactly the checked commit is pushed. An update builds the branch anew, unless that would lose other people's work.
 """
 
-from __future__ import annotations
-
 import os
+from collections.abc import Collection, Sequence
 from contextlib import suppress
+from typing import NamedTuple
 
 from sot_tui.agents.occupant import AgentOrShellInFolder, find_turn_mark
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.git import gh, git
 from sot_tui.git.merges import landing, locking, wording
-from sot_tui.git.merges.context import MergeFailureReason, MergeResult, MergeStage, MergeStoppedError
+from sot_tui.git.merges.context import MergeContext, MergeFailureReason, MergeResult, MergeStage, MergeStoppedError
+from sot_tui.git.merges.landing import MergeTask
 from sot_tui.git.merges.records import log_merge_event
 from sot_tui.git.pulls import description, opening, push, shared_branch
 from sot_tui.git.pulls.cache import PullRequestCache
 from sot_tui.git.pulls.combined import following, links, text
 from sot_tui.git.pulls.combined.plan import (
     BRANCH_PREFIX,
+    CombinedRequestPlan,
     choose_title,
     group_by_target,
     plan_combined_request,
     was_sent_as_accepted,
 )
-from sot_tui.git.pulls.values import CombinedRequest, CombinedTask, PullRequest
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Sequence
-
-    from sot_tui.git.merges.context import MergeContext
-    from sot_tui.git.merges.landing import MergeTask
-    from sot_tui.git.merges.moving import BuiltTask
-    from sot_tui.git.pulls.combined.plan import CombinedRequestPlan
-    from sot_tui.git.pulls.values import GitHubRepository
+from sot_tui.git.pulls.values import CombinedRequest, CombinedTask, GitHubRepository, PullRequest
+lazy from sot_tui.git.merges.moving import BuiltTask
 
 _CHANGED = "The pull request, its remote or the target's unpushed commits have changed since you looked. Look again"
 

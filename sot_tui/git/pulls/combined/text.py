@@ -1,15 +1,10 @@
 """The title and description of a combined pull request, and the comment that announces an update. No I/O."""
 
-from __future__ import annotations
+from collections.abc import Sequence
 
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.git.pulls.description import MAX_BODY_CHARS, MAX_TITLE_CHARS, PullRequestText
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from sot_tui.git.pulls.values import CombinedTask
+lazy from sot_tui.git.pulls.values import CombinedTask
 
 
 def describe_tasks(tasks: Sequence[CombinedTask], template: str) -> PullRequestText:

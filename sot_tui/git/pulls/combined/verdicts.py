@@ -1,14 +1,11 @@
 """Decides for each task of a combined pull request whether the upstream has its work."""
 
-from __future__ import annotations
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.git import git
 from sot_tui.git.branches import landed
 from sot_tui.git.pulls.arrival import SentChange
-
-if TYPE_CHECKING:
-    from sot_tui.git.pulls.values import CombinedRequest, CombinedTask
+lazy from sot_tui.git.pulls.values import CombinedRequest, CombinedTask
 
 _MAX_EARLIER_COMMITS = 30
 """How many of the upstream's commits to a task's files are searched for the one that brought its work."""

@@ -4,19 +4,13 @@ They may answer and then go on with their sentence, without noticing that they a
 show that they mean the list, only the keys that answer, enter a terminal or go back have any effect.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from sot_tui.engine.client import KeyPress
 from sot_tui.screens import actions
+from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.answers import guards
 from sot_tui.screens.terminals.key_values import format_textual_key_name
-
-if TYPE_CHECKING:
-    from sot_tui.screens.actions import KeyContext
-    from sot_tui.screens.terminals.typing_session import TypingSession
-    from sot_tui.screens.window_state import MachineState
+lazy from sot_tui.screens.terminals.typing_session import TypingSession
+lazy from sot_tui.screens.window_state import MachineState
 
 _MOVES = frozenset({KeyPress("up"), KeyPress("down")})
 """Nobody presses these in the middle of a word, so they act and end the guard."""

@@ -4,21 +4,16 @@ While the user types into a terminal, every key except the dashboard's own goes 
 or a terminal is being opened.
 """
 
-from __future__ import annotations
+from typing import NamedTuple
 
-from typing import TYPE_CHECKING
-
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.engine.client import KeyPress
 from sot_tui.screens.answers import guards
 from sot_tui.screens.base_screen import OPENING, BaseScreen
 from sot_tui.screens.list.focus.interruption import InterruptedTypingGuard
 from sot_tui.screens.terminals import reserved_keys
-
-if TYPE_CHECKING:
-    from sot_tui.screens.list.focus.terminal_focus import TerminalFocusController
-    from sot_tui.screens.list.main_layout import AgentListScreenLayout
-    from sot_tui.screens.terminals.typing_session import TypingPlace
+lazy from sot_tui.screens.list.focus.terminal_focus import TerminalFocusController
+lazy from sot_tui.screens.list.main_layout import AgentListScreenLayout
+lazy from sot_tui.screens.terminals.typing_session import TypingPlace
 
 
 class _LeaveTerminalKeyPress(NamedTuple):

@@ -1,27 +1,21 @@
 """Moves the focus between the list and the selected agent's terminal, for typing or for reading."""
 
-from __future__ import annotations
-
+from collections.abc import Callable, Sequence
 from functools import partial
-from typing import TYPE_CHECKING
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import NamedTuple
+lazy from textual.content import Content
+
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import BaseScreen, Dialog
 from sot_tui.screens.list.layout import BESIDE_FROM
 from sot_tui.screens.machines.outage import format_no_waiting_agents_text
 from sot_tui.screens.terminals.grid_agents import can_show_agent_as_tile
 from sot_tui.screens.terminals.typing_session import TerminalVisit, TypingPlace, TypingSession
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from textual.content import Content
-
-    from sot_tui.screens.list.main_layout import AgentListScreenLayout
-    from sot_tui.screens.list.seen import SeenWorkTracker
-    from sot_tui.screens.list.selection import AgentSelection
-    from sot_tui.screens.terminals.wall import TerminalGridScreen
+lazy from sot_tui.screens.list.main_layout import AgentListScreenLayout
+lazy from sot_tui.screens.list.seen import SeenWorkTracker
+lazy from sot_tui.screens.list.selection import AgentSelection
+lazy from sot_tui.screens.terminals.wall import AgentAndShellScreen, TerminalGridScreen
 
 
 class TerminalLeaveDestination(NamedTuple):
@@ -171,8 +165,6 @@ class TerminalFocusController:
         return all(entry and can_show_agent_as_tile(dashboard.get_machine(entry), entry) for entry in entries)
 
     def _open_agent_and_shell(self, visit: TerminalVisit, *, is_switch: bool) -> None:
-        from sot_tui.screens.terminals.wall import AgentAndShellScreen  # noqa: PLC0415  (not in the first frame)
-
         self.focus_list()
         self._screen.app.push_screen(
             AgentAndShellScreen(self._machine_state, self, visit, types=True, is_switch=is_switch)
@@ -270,8 +262,6 @@ class TerminalFocusController:
         self._open_grid(TerminalVisit(self._selection.identity))
 
     def _open_grid(self, visit: TerminalVisit, *, types: bool = False, is_switch: bool = False) -> None:
-        from sot_tui.screens.terminals.wall import TerminalGridScreen  # noqa: PLC0415  (not in the first frame)
-
         self.focus_list()
         self._selection.hide_explanation_of_marks()  # a tile would send the keys that it names to its agent
         self._grid = TerminalGridScreen(self._machine_state, self, visit, types=types, is_switch=is_switch)

@@ -4,16 +4,9 @@ An entry that is gone leaves a gap. A new one goes to the end, below the heading
 last row. Only the texts of headings and of counts change.
 """
 
-from __future__ import annotations
+from collections.abc import Mapping, Sequence
 
-from typing import TYPE_CHECKING
-
-from sot_tui.screens.list.arranging import EMPTY, AgentListRow, ListRowKind, name_section
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
-
-    from sot_tui.screens.list.arranging import AgentListRowArranger
+from sot_tui.screens.list.arranging import EMPTY, AgentListRow, AgentListRowArranger, ListRowKind, name_section
 
 
 class HeldRows:

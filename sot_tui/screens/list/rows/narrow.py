@@ -9,10 +9,8 @@ The title has the first row to itself. The second row has the facts, and further
 An entry that gets only one row ends with its project, at the right edge.
 """
 
-from __future__ import annotations
-
+from collections.abc import Collection, Sequence
 from functools import lru_cache
-from typing import TYPE_CHECKING
 
 from sot_tui.fleet.overview import AgentListSection
 from sot_tui.fleet.status.attention import AttentionReason
@@ -23,11 +21,7 @@ from sot_tui.screens.list.entry_text import join_word_and_notes
 from sot_tui.screens.list.rows import parts
 from sot_tui.screens.list.rows.parts import Columns, EntryAppearance, measure_spans
 from sot_tui.screens.widgets.lines import StyledTextSpan
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Sequence
-
-    from sot_tui.screens.list.titles import LineTitle
+lazy from sot_tui.screens.list.titles import LineTitle
 
 Spans = tuple[StyledTextSpan, ...]
 

@@ -1,21 +1,15 @@
 """What the two forms of the agent list, the table and the narrow list, have in common. The functions are pure."""
 
-from __future__ import annotations
+from collections.abc import Collection, Sequence
+from typing import NamedTuple
 
-from typing import TYPE_CHECKING
-
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.fleet.overview import AgentListEntry, AgentListSection
 from sot_tui.fleet.values.states import State
 from sot_tui.screens import show
 from sot_tui.screens.list import wording
 from sot_tui.screens.widgets.lines import StyledTextSpan
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Sequence
-
-    from sot_tui.screens.list.entry_text import EntryText
-    from sot_tui.screens.list.titles import LineTitle
+lazy from sot_tui.screens.list.entry_text import EntryText
+lazy from sot_tui.screens.list.titles import LineTitle
 
 MARGIN_CELLS = 4
 """The cursor, the sign, the mark, and the gap before the pane."""

@@ -6,12 +6,10 @@ entry's *overflow*, which ends its last row. With only one row the size goes fir
 age of a need go last.
 """
 
-from __future__ import annotations
-
+from collections.abc import Collection, Sequence
 from functools import lru_cache
-from typing import TYPE_CHECKING
+from typing import NamedTuple
 
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.fleet.overview import AgentListSection
 from sot_tui.fleet.values.states import State
 from sot_tui.screens import show
@@ -20,11 +18,7 @@ from sot_tui.screens.list.entry_text import join_word_and_notes
 from sot_tui.screens.list.rows import parts
 from sot_tui.screens.list.rows.parts import Columns, EntryAppearance, measure_spans
 from sot_tui.screens.widgets.lines import StyledTextSpan
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Sequence
-
-    from sot_tui.screens.list.titles import LineTitle
+lazy from sot_tui.screens.list.titles import LineTitle
 
 _PROJECT_GAP_CELLS = 2
 _MIN_PROJECT_CELLS = 8

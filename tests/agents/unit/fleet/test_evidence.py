@@ -1,7 +1,5 @@
 """What the evidence comes to: the table of cases, and whole recorded sessions."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """What state, does it need me, and why: the one answer, as tables."""
 
-from __future__ import annotations
-
 from types import MappingProxyType
 
 import pytest

@@ -1,7 +1,5 @@
 """Rows in the fleet, as tables: which of them have a line of their own, what it says, what stays with a dead one."""
 
-from __future__ import annotations
-
 import json
 from types import MappingProxyType
 

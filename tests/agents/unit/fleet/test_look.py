@@ -1,12 +1,9 @@
 """A look after a look: what stands as it stood is not taken apart again, and nothing is shown that is no more so."""
 
-from __future__ import annotations
-
 import json
 import os
 import socket
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
 from hypothesis import given, strategies as st
@@ -15,17 +12,15 @@ from sot_tui.base import config
 from sot_tui.cli.shared import fleet_snapshot
 from sot_tui.client import endpoints
 from sot_tui.comm import frames, registry
+from sot_tui.comm.home import CommHome
+from sot_tui.comm.registry import Registry
 from sot_tui.fleet import from_registry, snoozes
 from sot_tui.fleet.reading import scan
 from sot_tui.fleet.values.attention import AgentStateWhenSnoozed
+from sot_tui.fleet.values.fleet import Fleet
 from sot_tui.fleet.values.registry_lock import STUCK_LOCK_SECS, RegistryLockPhase
 from tests.support.fake_system import JumpingClock
 from tests.support.mailbox import TS, mail_home
-
-if TYPE_CHECKING:
-    from sot_tui.comm.home import CommHome
-    from sot_tui.comm.registry import Registry
-    from sot_tui.fleet.values.fleet import Fleet
 
 ENTRIES: st.SearchStrategy[dict[str, object]] = st.dictionaries(
     st.sampled_from(["a", "b", "c", "ä\n"]),

@@ -1,13 +1,11 @@
 """Who holds an inbox lock: the kernel's list parsed, and looked at while real processes hold and wait."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys
 import time
+from collections.abc import Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
 
@@ -17,9 +15,6 @@ from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.fleet import proc_locks
 from sot_tui.fleet.proc_locks import InboxLockHolders, InboxLockScan, ProcessUsingInboxLock
 from tests.support.fake_system import FRESH_MOUNT, FakeMachine, JumpingClock, MountedDisk
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 LISTING = b"""\
 1: FLOCK  ADVISORY  WRITE 4121 fe:00:131339 0 EOF

@@ -1,18 +1,13 @@
 """The rows of this box's daemon, as an engine that only looks asks for them: what is not said is not none."""
 
-from __future__ import annotations
-
 import os
 import socket
-from typing import TYPE_CHECKING
+from pathlib import Path
+
+import pytest
 
 from sot_tui.comm.home import CommHome
 from sot_tui.fleet.reading import scan
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    import pytest
 
 
 def test_there_are_no_terminals_if_there_is_no_daemon(comm_home: Path) -> None:

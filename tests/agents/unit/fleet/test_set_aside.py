@@ -1,9 +1,7 @@
 """What the person set aside: kept whole and private, for each comm home; what cannot be read is not written over."""
 
-from __future__ import annotations
-
 import os
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
@@ -12,9 +10,6 @@ from sot_tui.comm.home import CommHome
 from sot_tui.fleet import snoozes
 from sot_tui.fleet.values.attention import AgentStateWhenSnoozed
 from tests.support.fake_system import MountedDisk
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 MARK = AgentStateWhenSnoozed("blocked", "2026-05-29T18:04:00Z", 2, "2026-05-29T18:00:00Z")
 

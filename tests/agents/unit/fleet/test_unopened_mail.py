@@ -1,7 +1,5 @@
 """What waits for the person, from one run to the next: kept by comm home, and never made of what is no such list."""
 
-from __future__ import annotations
-
 import json
 import os
 from pathlib import Path

@@ -1,10 +1,8 @@
 """Why rows are not woken, as the daemon keeps it for others: read while it is fresh, and made of nothing else."""
 
-from __future__ import annotations
-
 import json
 import os
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
@@ -15,9 +13,6 @@ from sot_tui.comm.home import CommHome
 from sot_tui.fleet import mail_notice_failures
 from sot_tui.fleet.values.mail import MailNoticeFailure
 from tests.support.fake_system import EPOCH, JumpingClock
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 WHY = MailNoticeFailure("a person is typing in the row", EPOCH - 5)
 

@@ -1,7 +1,5 @@
 """The hook entries: merged into settings of any kind, taken out again, and nothing else touched."""
 
-from __future__ import annotations
-
 import copy
 import json
 from typing import Any

@@ -1,10 +1,8 @@
 """What a hook takes for its input, and what it refuses."""
 
-from __future__ import annotations
-
 import os
 import tracemalloc
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
@@ -13,9 +11,6 @@ from sot_tui.hooks import hook_input
 from sot_tui.hooks.hook_input import HookInput, InvalidHookInput
 from tests.support.fake_system import JumpingClock
 from tests.support.state_scene import scene
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 __all__ = ["scene"]
 

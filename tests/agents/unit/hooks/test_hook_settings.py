@@ -1,7 +1,5 @@
 """An agent's settings file: what is kept, what is refused, and what a fault on the disk leaves."""
 
-from __future__ import annotations
-
 import errno
 import json
 import os

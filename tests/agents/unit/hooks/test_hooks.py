@@ -1,7 +1,5 @@
 """What the hooks before the end of a turn stamp, and what they leave alone."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """What the agents are told: each command is one, with the words it takes, and each report marker is read as one."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Which commands of a subagent are denied, and that a session's own never are."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

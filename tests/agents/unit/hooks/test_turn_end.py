@@ -1,7 +1,5 @@
 """The end-of-turn check: what holds a turn, how often, and what is stamped when it passes."""
 
-from __future__ import annotations
-
 import json
 import os
 from pathlib import Path

@@ -1,9 +1,9 @@
 """The report marker: how it looks in a message, and how the last one of a turn is found."""
 
-from __future__ import annotations
-
 import json
-from typing import TYPE_CHECKING, Any
+from collections.abc import Iterable
+from pathlib import Path
+from typing import Any
 
 import pytest
 
@@ -13,10 +13,6 @@ from sot_tui.comm.home import CommHome
 from sot_tui.comm.report_line import TurnReport, find_report
 from sot_tui.hooks import stop_feedback, turn_report
 from tests.support.state_scene import scene
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-    from pathlib import Path
 
 __all__ = ["scene"]
 

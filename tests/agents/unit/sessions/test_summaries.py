@@ -1,7 +1,5 @@
 """What a line says of a conversation, read from recorded logs and from records as the agents write them."""
 
-from __future__ import annotations
-
 import json
 import os
 import time

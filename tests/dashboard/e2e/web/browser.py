@@ -1,14 +1,14 @@
 """Headless Chromium for the tests of `sot-tui web`, and a port forwarder like that of `ssh -L`."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import json
 import re
 import time
+from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager, closing, suppress
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import Any
 from urllib.parse import urlsplit
 
 import aiohttp
@@ -17,10 +17,6 @@ import pyte
 from tests.support.e2e.terminal import CLICK_GAP_SECS
 from tests.support.polling import eventually
 from tests.support.programs import require_program
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable
-    from pathlib import Path
 
 DEADLINE_S = 60.0
 TAP_ATTEMPTS = 8

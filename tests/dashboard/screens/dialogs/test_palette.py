@@ -1,8 +1,7 @@
 """The palette, the help and the key line: made of one table, so each knows what the others know."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import Any
 
 import pytest
 from textual.command import CommandPalette
@@ -13,6 +12,7 @@ from sot_tui.comm import registry
 from sot_tui.screens import actions
 from sot_tui.screens.actions import TABLE, KeyContext
 from sot_tui.screens.app import SotApp
+from sot_tui.screens.base_screen import BaseScreen
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.dialogs.details import AgentDetailsDialog
 from sot_tui.screens.dialogs.hand_over import HandOverDialog
@@ -43,11 +43,6 @@ from sot_tui.screens.terminals.remote_row import RemoteTerminalScreen
 from sot_tui.screens.terminals.wall import TerminalGridScreen
 from tests.support.screens.real_engine import OpenDashboard, dashboard, joined_dashboard, put_entries
 from tests.support.screens.scenes import MANY_AGENTS, open_scene
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from sot_tui.screens.base_screen import BaseScreen
 
 WORKING: dict[str, object] = {"state": "working", "floor": "user", "note": "n", "summary": "n"}
 SCREENS: dict[KeyContext, type[BaseScreen[Any]]] = {

@@ -1,10 +1,8 @@
 """The recover dialog on a real lock: a real process holds it, and is killed or is not."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 from textual.widgets import Button
@@ -13,9 +11,6 @@ from sot_tui.comm import lock_inspection, registry, registry_lock
 from sot_tui.screens.dialogs.recover import LockRecoveryDialog
 from tests.dashboard.old_lock import backdate_lock, hold_old_lock
 from tests.support.screens.real_engine import OpenDashboard, hold_lock, joined_dashboard, kill, put_entries
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 IDLE: dict[str, object] = {"state": "idle"}
 

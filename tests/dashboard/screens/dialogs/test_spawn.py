@@ -1,13 +1,12 @@
 """A new row: the form is filled by keys and by clicks, refused in plain words, kept, and remembers its choices."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal
 import subprocess
+from collections.abc import Iterator
 from contextlib import suppress
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 from textual.events import Key
@@ -39,10 +38,6 @@ from tests.support.screens.fleets import FakeClient, fleet_with_rows
 from tests.support.screens.real_engine import OpenDashboard, joined_dashboard
 from tests.support.screens.scenes import open_scene, press
 from tests.terminals.rows.real_rows import find_capsules_under
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
 
 TO_ARGUMENTS = ("tab", "enter", "enter", "enter", "enter")
 """From the task, past the agent, the folder and the choice of a worktree, and into the further options."""

@@ -1,11 +1,10 @@
 """What a newcomer asks of a screen: what its signs mean, what is aside, what is doubted, what was answered."""
 
-from __future__ import annotations
-
+from pathlib import Path
 from types import MappingProxyType
-from typing import TYPE_CHECKING
 
 import pytest
+from textual.pilot import Pilot
 
 from sot_tui.engine.client import BroadcastResult, CommandOutcome, SendBroadcast, SendMessage
 from sot_tui.fleet.roster import get_roster
@@ -18,11 +17,6 @@ from sot_tui.screens.widgets.lines import LineList
 from tests.support.screens.fleets import ENTRIES, NOW, FakeClient, agents, entry, fleet, unread_summary
 from tests.support.screens.mail_fixtures import IDLE, body, index, mail_to, visible_index_lines
 from tests.support.screens.real_engine import joined_dashboard, put_entries
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from textual.pilot import Pilot
 
 SIZE = (200, 40)
 

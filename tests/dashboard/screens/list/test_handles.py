@@ -1,9 +1,7 @@
 """What a person does to the handles of the nav, by keys and by mouse: filter, set aside, copy."""
 
-from __future__ import annotations
-
 import os
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 from textual.events import MouseScrollDown, Paste
 from textual.widgets import Input
@@ -11,13 +9,8 @@ from textual.widgets import Input
 from sot_tui.comm import registry
 from sot_tui.fleet import snoozes
 from sot_tui.fleet.values.mail import InboxSummary, MailCountStatus
-from tests.support.screens.real_engine import dashboard, joined_dashboard, put_entries
+from tests.support.screens.real_engine import OpenDashboard, dashboard, joined_dashboard, put_entries
 from tests.support.screens.scenes import MANY_AGENTS, Scene, open_scene, press
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from tests.support.screens.real_engine import OpenDashboard
 
 DONE: dict[str, object] = {"state": "done", "done": True, "note": "built", "summary": "built"}
 WORKING: dict[str, object] = {"state": "working", "floor": "user", "note": "n", "summary": "n"}

@@ -1,10 +1,7 @@
 """A click clears only what the person aimed at: lines that moved under the pointer by themselves are not hit."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 import pytest
+from textual.pilot import Pilot
 
 from sot_tui.engine.client import MarkTurnSeen
 from sot_tui.fleet.values.registry_lock import RegistryLockState
@@ -19,9 +16,6 @@ from sot_tui.screens.widgets.lines import LineList
 from tests.dashboard.input_ways import by_mouse_in_gate
 from tests.support.screens.fleets import DEAD_HOLDER_LOCK, ENTRIES, FREE_LOCK, FakeClient, agents, entry, fleet
 from tests.support.screens.real_engine import find_visible_row
-
-if TYPE_CHECKING:
-    from textual.pilot import Pilot
 
 DONE = {
     name: entry(at=100 + at, state="done", done=True, summary="ready") for at, name in enumerate(("B-box", "A-box"))

@@ -1,7 +1,5 @@
 """The nav on a real comm home: glance, click, keys, live changes, the operator's own line."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

@@ -1,10 +1,8 @@
 """Pictures of the form that starts an agent, and of the questions before one is ended or run again."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 import pytest
+from syrupy.assertion import SnapshotAssertion
+from textual.pilot import Pilot
 
 from sot_tui.engine.client import CreateRow, StartRowResult
 from sot_tui.screens.app import SotApp
@@ -12,10 +10,6 @@ from sot_tui.screens.start_form.form import StartAgentForm
 from sot_tui.screens.terminals import live
 from tests.support.screens.fleets import FakeClient, fleet_with_rows
 from tests.support.screens.pictures import EXTREMES, Size, assert_snapshot, open_fleet
-
-if TYPE_CHECKING:
-    from syrupy.assertion import SnapshotAssertion
-    from textual.pilot import Pilot
 
 pytestmark = pytest.mark.usefixtures("one_time_zone")
 REFUSAL = (

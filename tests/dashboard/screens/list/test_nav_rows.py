@@ -1,11 +1,10 @@
 """Rows in the nav: ended, removed, run again and answered, by keys and by clicks, on real rows and on made ones."""
 
-from __future__ import annotations
-
 import os
 import signal
+from collections.abc import Iterator
 from contextlib import suppress
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
@@ -33,10 +32,6 @@ from tests.support.screens.fleets import FakeClient, fleet_with_rows
 from tests.support.screens.real_engine import OpenDashboard, joined_dashboard
 from tests.support.screens.scenes import click_words, open_scene, press
 from tests.terminals.rows.real_rows import find_capsules_under
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
 
 ROOMY = (120, 40)
 SHELL = ("/bin/sh", "-c", "echo up; read x")

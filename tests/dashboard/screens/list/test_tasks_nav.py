@@ -1,16 +1,15 @@
 """What a person does in the nav, each task by keys and by mouse: state on the disk first, then what is said."""
 
-from __future__ import annotations
-
 import os
 import re
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 from textual.command import CommandPalette
 from textual.widgets import Button, Input
 
 from sot_tui.comm import registry
+from sot_tui.comm.home import CommHome
 from sot_tui.fleet import explanation, snoozes
 from sot_tui.fleet.roster import get_roster
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
@@ -21,15 +20,9 @@ from sot_tui.screens.mail.screen import MessagesScreen
 from sot_tui.screens.mail.unsent import DraftsScreen
 from tests.dashboard.input_ways import WAYS, by_keys_in_gate, by_mouse_in_gate
 from tests.support.screens.mail_fixtures import STALE, body, mail_to, wait_for_screen
-from tests.support.screens.real_engine import entry, find_visible_row, joined_dashboard, put_entries
+from tests.support.screens.real_engine import OpenDashboard, entry, find_visible_row, joined_dashboard, put_entries
 from tests.support.screens.transports import either_transport
 from tests.support.sweeps import over_socket_in_gate
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from sot_tui.comm.home import CommHome
-    from tests.support.screens.real_engine import OpenDashboard
 
 __all__ = ["either_transport"]
 DONE: dict[str, object] = {"state": "done", "done": True, "note": "built", "summary": "built"}

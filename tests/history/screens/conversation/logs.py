@@ -1,7 +1,5 @@
 """Records as Claude Code writes them, reduced to the fields that are read."""
 
-from __future__ import annotations
-
 import json
 
 

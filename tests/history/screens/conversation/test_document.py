@@ -1,7 +1,5 @@
 """Scrolling, following, folding and searching, without a screen."""
 
-from __future__ import annotations
-
 import json
 from itertools import count
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """Reading the agents' logs in pages: recorded ones, and damaged ones."""
 
-from __future__ import annotations
-
 import json
 import os
 import sqlite3

@@ -1,7 +1,5 @@
 """The conversation in the pane, on the wall and in the history."""
 
-from __future__ import annotations
-
 import time
 from contextlib import asynccontextmanager
 from types import SimpleNamespace

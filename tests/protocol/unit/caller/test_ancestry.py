@@ -1,7 +1,5 @@
 """The walk up the process tree: what is judged is in the golden table; here is what is read, and what cannot be."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

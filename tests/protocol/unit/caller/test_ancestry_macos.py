@@ -1,7 +1,5 @@
 """Every ancestry case on a Mac's process table, where some processes show only their name."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 from typing import Any

@@ -1,11 +1,9 @@
 """Who a process is: its project, its self file, and the handle it may act as."""
 
-from __future__ import annotations
-
 import os
 import stat
+from collections.abc import Callable
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
 
@@ -15,10 +13,6 @@ from sot_tui.comm import names
 from sot_tui.identity import session_identity
 from sot_tui.identity.session_identity import HandleOwnerKind, UserIdentityFileAndProject
 from tests.support.fake_session import FakeSession
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
 
 STALE = "2026-01-02T02:00:00Z"
 """A stamp over an hour before the time of a made-up session."""

@@ -1,7 +1,5 @@
 """The audit of the identity slots: which of them names the project that its key names."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

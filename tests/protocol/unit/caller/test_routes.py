@@ -1,9 +1,7 @@
 """Sending by route 1: who may be sent to, who may append, and the one result line."""
 
-from __future__ import annotations
-
 import json
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
@@ -11,13 +9,9 @@ from sot_tui.base.clock import SystemClock, format_timestamp
 from sot_tui.base.errors import UsageError
 from sot_tui.client import routes
 from sot_tui.client.routes import NO_DAEMON, NO_LOCK_HERE, SendFailure, SendSuccess
+from sot_tui.comm.home import CommHome
 from tests.protocol.golden.tables import rows
 from tests.support.mailbox import MachineWithId, mail_home
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from sot_tui.comm.home import CommHome
 
 NOW = 1_767_323_045.0
 

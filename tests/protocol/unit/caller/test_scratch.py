@@ -1,18 +1,13 @@
 """The small files of a session's hooks: their names, and that nothing of a draft stays behind."""
 
-from __future__ import annotations
-
 import os
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
 from sot_tui.base.disk import Disk
 from sot_tui.comm.home import CommHome
 from sot_tui.identity import scratch
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 
 class Full(Disk):

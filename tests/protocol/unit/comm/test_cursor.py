@@ -1,7 +1,5 @@
 """The cursor: every form, the worked example, and the hash."""
 
-from __future__ import annotations
-
 import pytest
 
 from sot_tui.comm.cursor import (

@@ -1,7 +1,5 @@
 """Work state (WRK-04) and the effect of each verb, in cases the golden table does not cover."""
 
-from __future__ import annotations
-
 import itertools
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The message frame: its bytes, its display, and the counting rule."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

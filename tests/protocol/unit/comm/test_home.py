@@ -1,20 +1,15 @@
 """The comm home's layout and its private making, on real folders."""
 
-from __future__ import annotations
-
 import json
 import os
 import pwd
 import stat
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
 from sot_tui.base.disk import Disk
 from sot_tui.comm.home import CommHome, ensure_comm_home, resolve_comm_home_path
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 
 def mode_of(path: Path) -> int:

@@ -1,12 +1,11 @@
 """Inboxes on the real disk: filing, the batch and its cursor, the count, and the peek."""
 
-from __future__ import annotations
-
 import fcntl
 import json
 import os
 import stat
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import Any
 
 import pytest
 
@@ -24,9 +23,6 @@ from sot_tui.comm.inbox import (
 )
 from sot_tui.comm.inbox_pages import InboxLine
 from tests.support.mailbox import MACHINE_WITHOUT_ID, TS, mail_home
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 LINE = frames.encode_frame("b", "a", "beta", "hello", TS)
 WHOLE = frames.encode_frame("x", "a", "beta", "whole", TS)

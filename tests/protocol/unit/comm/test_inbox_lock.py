@@ -1,13 +1,12 @@
 """The inbox lock: chosen by lock kind, bounded, and never left behind."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import stat
 import threading
+from collections.abc import Iterator
 from contextlib import contextmanager, suppress
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
@@ -26,10 +25,6 @@ from sot_tui.comm.inbox_lock import (
 )
 from tests.support.mailbox import mail_home
 from tests.support.polling import until
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
 
 LOCAL = "local m1"
 NFS = "nfs4 server:/export"

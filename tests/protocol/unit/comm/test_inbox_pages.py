@@ -1,21 +1,15 @@
 """Older pages of an inbox and the search backwards: the right lines with their numbers, a bounded part at a time."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 from hypothesis import given, strategies as st
 
 from sot_tui.comm import cursor, frames, inbox_pages
+from sot_tui.comm.home import CommHome
 from sot_tui.comm.inbox import InboxReadFailed
 from sot_tui.comm.inbox_pages import InboxLine, InboxSearchMatches
 from tests.support.mailbox import TS, mail_home
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from sot_tui.comm.home import CommHome
 
 COUNT = 40_000
 """Lines of the big inbox: some chunks of a mebibyte."""

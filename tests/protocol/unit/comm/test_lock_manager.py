@@ -1,23 +1,17 @@
 """The inbox lock's manager: what each mount's identity is, who appends where, and what a hub does with the record."""
 
-from __future__ import annotations
-
 import os
 import stat
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
 from sot_tui.base.disk import Disk
+from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.comm import mounts
 from sot_tui.comm.home import CommHome
 from sot_tui.comm.mounts import InboxLockManagerRecord, LockManagerCheckResult
 from tests.support.mailbox import MACHINE_WITHOUT_ID, MachineWithId
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from sot_tui.base.process_proof import SystemProcessInfo
 
 ROOT = b"1 0 8:1 / / rw,relatime - ext4 /dev/root rw\n"
 

@@ -1,7 +1,5 @@
 """The list of mounts is read again when it changes, and only then."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Which mount holds a path, and whether reads from it are fresh (PRF-04 to PRF-06)."""
 
-from __future__ import annotations
-
 import ctypes
 import errno
 import os

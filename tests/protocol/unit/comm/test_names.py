@@ -1,7 +1,5 @@
 """Names: what a handle is, what a machine is called, what a project derives."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given, strategies as st
 

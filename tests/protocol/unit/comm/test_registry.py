@@ -1,14 +1,13 @@
 """The registry on the disk: three answers to a read, one way to write, the stamps, and liveness."""
 
-from __future__ import annotations
-
 import errno
 import json
 import math
 import os
 import stat
+from collections.abc import Callable
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
@@ -35,9 +34,6 @@ from tests.protocol.faults.disks import CountingDisk, FailingDisk, Step
 from tests.protocol.golden.tables import rows
 from tests.support.fake_system import EPOCH, FakeMachine, JumpingClock
 from tests.support.oracles import file_version
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 BOOK = {"protocol_version": 1, "agents": {"a-box": {"host": "box", "last_seen": "2026-05-29T18:04:00Z"}}}
 

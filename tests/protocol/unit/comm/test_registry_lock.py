@@ -1,16 +1,17 @@
 """The registry lock, step by step: one process at a time on a real disk, a clock that jumps, a table of processes."""
 
-from __future__ import annotations
-
 import errno
 import itertools
 import os
 import stat
 import threading
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any
 
 import pytest
 
+from sot_tui.base.disk import Disk
 from sot_tui.base.errors import UsageError
 from sot_tui.base.process_proof import ProcessRecord
 from sot_tui.base.race_points import set_race_point_listener
@@ -31,12 +32,6 @@ from sot_tui.comm.registry_lock import (
 )
 from tests.protocol.faults.disks import CountingDisk, Step
 from tests.support.fake_system import STALE_MOUNT, FakeMachine, FakeProcess, JumpingClock, MountedDisk
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-    from pathlib import Path
-
-    from sot_tui.base.disk import Disk
 
 ELSEWHERE = ProcessRecord("otherbox", "m2", "b2", "1", "4242", "77")
 

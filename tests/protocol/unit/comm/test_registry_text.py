@@ -1,7 +1,5 @@
 """The registry's document: what counts as one, and that writing loses and rewords nothing."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

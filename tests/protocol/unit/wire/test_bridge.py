@@ -1,22 +1,17 @@
 """The bridge between two descriptors and a real listener: every byte in both directions, and whose end is whose."""
 
-from __future__ import annotations
-
 import os
 import socket
 import threading
 import warnings
-from typing import TYPE_CHECKING
+from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 
 from sot_tui.client import bridge
 from sot_tui.client.client import NOT_LISTENING
 from sot_tui.comm.home import CommHome
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
 
 MUCH = bytes(range(256)) * 8192
 """Two megabytes: more than a pipe and a socket hold together."""

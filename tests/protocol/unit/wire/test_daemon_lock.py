@@ -1,7 +1,5 @@
 """One engine per state root and box: a kernel lock decides, and it goes with its process."""
 
-from __future__ import annotations
-
 import errno
 import os
 import subprocess

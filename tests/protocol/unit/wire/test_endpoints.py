@@ -1,12 +1,10 @@
 """Where a daemon is reached: what an endpoint may say, and who is asked in which order."""
 
-from __future__ import annotations
-
 import os
 import socket
+from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
 
@@ -14,9 +12,6 @@ from sot_tui.client import endpoints
 from sot_tui.client.endpoints import EndpointLookupResult, SshEndpoint, UnixEndpoint
 from sot_tui.client.topology import NoRouteToMachine
 from sot_tui.comm.home import CommHome
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 DISCARDED = "comm-lib: discarding an endpoint this version cannot dial: "
 BOXES = """\

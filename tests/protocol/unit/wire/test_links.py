@@ -1,7 +1,5 @@
 """Which boxes link to the hub, and which ones it expects, judged from the list of boxes alone."""
 
-from __future__ import annotations
-
 import pytest
 
 from sot_tui.client import links

@@ -1,7 +1,5 @@
 """The topology file: what it may hold, what breaks it, and how a box reaches its hub."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

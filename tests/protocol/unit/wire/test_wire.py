@@ -1,13 +1,12 @@
 """One question to a daemon: the bytes that leave, and which of the bytes that come are the answer."""
 
-from __future__ import annotations
-
 import json
 import os
 import socket
 import stat
 import threading
-from typing import TYPE_CHECKING
+from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 
@@ -22,10 +21,6 @@ from tests.protocol.unit.wire.stand_ins import home
 from tests.support.fake_system import JumpingClock
 from tests.support.programs import build_shebang
 from tests.support.scripted_daemon import EVENT, MISMATCH, TWO_ACCOUNTS, ScriptedDaemon, line
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
 
 __all__ = ["home"]
 

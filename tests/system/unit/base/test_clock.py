@@ -1,7 +1,5 @@
 """Stamps: written, read back, and told from what only looks like one."""
 
-from __future__ import annotations
-
 import math
 
 import pytest

@@ -1,7 +1,5 @@
 """The person's settings: every key by its table, and every fault of the file one warning."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -1,16 +1,16 @@
 """What a function opened it has closed, whatever came of it: a daemon does the same thousands of times a day."""
 
-from __future__ import annotations
-
 import errno
 import os
-from typing import TYPE_CHECKING
+from collections.abc import Callable
+from pathlib import Path
 
 import pytest
 
 from sot_tui.base.disk import Disk
 from sot_tui.client import daemon_lock
 from sot_tui.comm import frames, inbox, inbox_pages, registry
+from sot_tui.comm.home import CommHome
 from sot_tui.comm.inbox import InboxReadFailed, MessagesAppended, UnreadCount, UnreadMessageBatch
 from sot_tui.fleet import snoozes
 from sot_tui.fleet.values.attention import AgentStateWhenSnoozed
@@ -20,12 +20,6 @@ from sot_tui.setup import scripts
 from tests.support.fake_system import MountedDisk
 from tests.support.mailbox import TS, mail_home
 from tests.support.process_resources import list_open_files_below
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from pathlib import Path
-
-    from sot_tui.comm.home import CommHome
 
 pytestmark = pytest.mark.skipif(not os.path.isdir("/proc/self/fd"), reason="only Linux names what is open")
 

@@ -1,23 +1,18 @@
 """The disk's opens and reads, whatever lies at a path: none of them waits for anybody or goes on for ever."""
 
-from __future__ import annotations
-
 import errno
 import fcntl
 import os
 import signal
 import socket
 import sys
-from typing import TYPE_CHECKING
+from collections.abc import Callable
+from pathlib import Path
 
 import pytest
 
 from sot_tui.base.disk import Disk, NotRegularFileError
 from tests.support.process_resources import list_open_files_below
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from pathlib import Path
 
 DISK = Disk()
 

@@ -1,7 +1,5 @@
 """The one tree of exceptions: each carries the sentence that is shown, and says it as text too."""
 
-from __future__ import annotations
-
 import pytest
 
 from sot_tui.base.errors import RefusedError, SotError, StdoutWriteError, UnreadableError, UsageError

@@ -1,10 +1,8 @@
 """The codec, as stored files use it."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
@@ -13,9 +11,6 @@ from sot_tui.base.json_file import DamagedFileError, JsonFile
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.fleet import queue_file
 from sot_tui.fleet.queue_file import StoredPrompt, StoredPromptQueue
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 
 def read_queues(folder: Path, queue: object) -> object:

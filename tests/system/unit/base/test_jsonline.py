@@ -1,7 +1,5 @@
 """Strict JSON: everything two readers could read differently is refused, and refused by one kind of error."""
 
-from __future__ import annotations
-
 import pytest
 
 from sot_tui.base.errors import RefusedError

@@ -1,7 +1,5 @@
 """Records: they behave as the named tuples that a type checker takes them for."""
 
-from __future__ import annotations
-
 import copy
 import pickle
 import subprocess

@@ -1,7 +1,5 @@
 """Where sot-tui keeps its own files."""
 
-from __future__ import annotations
-
 import json
 import os
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Proof of death: a table of every kind of holder, and this process's own record."""
 
-from __future__ import annotations
-
 import multiprocessing
 import os
 import subprocess

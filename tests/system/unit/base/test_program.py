@@ -1,18 +1,13 @@
 """The program's own command: found by its name only where the search path finds this very one."""
 
-from __future__ import annotations
-
 import sys
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
 from sot_tui.base import program
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.program import NAME
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 
 @pytest.fixture

@@ -1,18 +1,13 @@
 """What a person is shown of foreign text: on a terminal nothing of it can act, to a program it goes as it is."""
 
-from __future__ import annotations
-
 import os
 import sys
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Iterator
 
 import pytest
 
 from sot_tui.base import text
 from sot_tui.base.text import INDENT, sanitize_line
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
 
 FOREIGN = "a\x1b[2Jb\n\tc\n"
 

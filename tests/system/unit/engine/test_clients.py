@@ -1,11 +1,11 @@
 """One protocol, one suite for both clients: whatever a screen asks for, it cannot tell where the engine is."""
 
-from __future__ import annotations
-
 import asyncio
 import os
+from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from typing import TYPE_CHECKING, NamedTuple
+from pathlib import Path
+from typing import NamedTuple
 
 import pytest
 
@@ -20,6 +20,7 @@ from sot_tui.engine.client import (
     CommandOutcome,
     CreateTempFileForEditor,
     DeleteDraft,
+    EngineClient,
     EventTopic,
     InspectAllLocks,
     InspectRegistryLock,
@@ -53,12 +54,6 @@ from sot_tui.fleet.values.registry_lock import RegistryLockPhase
 from tests.support.control_client import request_like_script
 from tests.support.polling import eventually
 from tests.support.screens.real_engine import DEADLINE_SECS, entry, hold_lock, kill, put_entries
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator
-    from pathlib import Path
-
-    from sot_tui.engine.client import EngineClient
 
 DONE: dict[str, object] = {"state": "done", "done": True, "summary": "built"}
 STALE: dict[str, object] = {"state": "idle", "last_seen": "2001-01-01T00:00:00Z"}

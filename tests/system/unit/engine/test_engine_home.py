@@ -1,10 +1,8 @@
 """The engine and the folder under it."""
 
-from __future__ import annotations
-
 import os
 import shutil
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
@@ -12,9 +10,6 @@ from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.engine.comm.initializer import MailFolderInitializer
 from sot_tui.engine.service import Engine
 from tests.support.polling import eventually
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 
 @pytest.mark.local_disk

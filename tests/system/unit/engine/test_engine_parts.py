@@ -1,11 +1,10 @@
 """The parts of the engine alone: operator, executors, duties, the watch's filter, the recover."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import threading
-from typing import TYPE_CHECKING
+from collections.abc import Callable
+from pathlib import Path
 
 import pytest
 
@@ -26,10 +25,6 @@ from sot_tui.engine.service_supervisor import (
     align_delay_with_other_pollers,
 )
 from sot_tui.identity import session_identity
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from pathlib import Path
 
 
 @pytest.mark.parametrize(

@@ -1,10 +1,8 @@
 """The event log: which events are worth a line, in which words; bounded in memory and on the disk."""
 
-from __future__ import annotations
-
 import os
+from pathlib import Path
 from types import MappingProxyType
-from typing import TYPE_CHECKING
 
 import pytest
 
@@ -33,9 +31,6 @@ from sot_tui.fleet.values.mail import InboxSummary, MailCountStatus
 from sot_tui.fleet.values.registry import RegistryEntry
 from sot_tui.fleet.values.registry_lock import RegistryLockPhase, RegistryLockState
 from tests.support.fake_system import MountedDisk
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 HELD = RegistryLockState(
     RegistryLockPhase.HELD, record="r", holder="box pid 1 start 2", age_s=0.5, verdict="alive: pid 1 runs"

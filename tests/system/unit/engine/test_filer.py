@@ -1,29 +1,24 @@
 """What comes for one inbox while lines are being filed there goes in together (docs/internals/departures.md)."""
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import json
 import os
 from collections import Counter
+from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
 from sot_tui.base.clock import SystemClock, format_timestamp
 from sot_tui.comm import inbox_lock
+from sot_tui.comm.home import CommHome
 from sot_tui.comm.inbox_lock import HeldInboxLock, LockMode
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.mail.filer import DeliveryRequest, InboxDeliverer, InboxDeliveryFailure, InboxDeliverySuccess
 from tests.protocol.faults.disks import CountingDisk, Step
 from tests.support.mailbox import mail_home
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-
-    from sot_tui.comm.home import CommHome
 
 
 class Flushes(CountingDisk):

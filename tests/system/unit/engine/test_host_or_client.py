@@ -1,15 +1,13 @@
 """A dashboard's connection: it hosts, is a client, or looks and says why; and takes over when the engine is gone."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal
 import time
+from collections.abc import Iterator
 from contextlib import AsyncExitStack
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
 
@@ -43,9 +41,6 @@ from sot_tui.identity import ancestry
 from tests.support.polling import eventually
 from tests.support.screens.real_engine import DEADLINE_SECS, entry, put_entries
 from tests.system.unit.engine.test_clients import DONE, engine_at, environ
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 TAKEN_OVER_SECS = 3.0
 """Another dashboard takes over the duties within three seconds."""

@@ -1,15 +1,13 @@
 """Who hosts the duties that write: the first engine of a state root; every other one only looks until that one ends."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import subprocess
 import sys
 import threading
+from collections.abc import Callable
 from contextlib import AsyncExitStack
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
 
@@ -52,9 +50,6 @@ from tests.support.fake_system import MountedDisk
 from tests.support.polling import eventually
 from tests.support.screens.real_engine import DEADLINE_SECS, hold_lock, kill, put_entries
 from tests.support.scripted_daemon import ScriptedDaemon
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 WHY = "this dashboard was opened read-only (--readonly)"
 DONE: dict[str, object] = {"state": "done", "done": True, "summary": "built"}

@@ -3,20 +3,20 @@
 RT2-06: an offer is filed only for a handle registered to this box. Any other gets `not_here` and goes no further.
 """
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import json
 import os
+from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Self
+from typing import Any, Self
 
 import pytest
 
 from sot_tui.client.links import LinkStatus
 from sot_tui.comm import inbox_lock
+from sot_tui.comm.home import CommHome
 from sot_tui.comm.inbox_lock import HeldInboxLock, LockMode
 from sot_tui.engine.mail import hub_link
 from sot_tui.engine.mail.hub_link import HubLink
@@ -27,11 +27,6 @@ from tests.support.in_process_daemon import daemon
 from tests.support.mailbox import MachineWithId
 from tests.support.polling import eventually
 from tests.support.programs import build_shebang
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator
-
-    from sot_tui.comm.home import CommHome
 
 DEADLINE_S = 60.0
 HUB = """\

@@ -1,19 +1,15 @@
 """The daemon's stamps: only what runs, only what is of this box, only `last_seen`, and a warning each minute."""
 
-from __future__ import annotations
-
 import json
 import os
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import Any
 
 import pytest
 
 from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.engine.comm import heartbeats
 from tests.support.fake_system import EPOCH, JumpingClock, MountedDisk
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 NOW = "2026-05-28T20:26:40Z"
 

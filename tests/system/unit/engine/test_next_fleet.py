@@ -1,7 +1,5 @@
 """The one function that makes the next fleet: what each event changes, and what it never does."""
 
-from __future__ import annotations
-
 from types import MappingProxyType
 
 import pytest

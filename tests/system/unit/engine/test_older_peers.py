@@ -1,7 +1,5 @@
 """An older version waiting for our lock (OLD-02)."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

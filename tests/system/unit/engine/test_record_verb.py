@@ -1,7 +1,5 @@
 """Recordings that are made here: scrubbed without moving a column, whole, and never over a file that is there."""
 
-from __future__ import annotations
-
 import json
 import os
 import sys

@@ -1,22 +1,16 @@
 """The search over all inboxes: every hit once, part by part, nothing moved, nothing left out in silence."""
 
-from __future__ import annotations
-
 import os
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
 from sot_tui.comm import cursor, frames
+from sot_tui.comm.home import CommHome
 from sot_tui.engine.client import HEAD_CHARS, InboxMessage, MessageKind, SearchMail
 from sot_tui.engine.mail import search
 from sot_tui.engine.mail.user_store import UserMailStore
 from tests.support.mailbox import TS, mail_home
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from sot_tui.comm.home import CommHome
 
 
 def put(path: Path, handle: str, *lines: bytes, at: float = 1_700_000_000) -> None:

@@ -1,7 +1,5 @@
 """The control socket's frames, connections and bounds, spoken to in hand-written bytes over a real socket."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import json
@@ -9,9 +7,9 @@ import os
 import socket
 import stat
 import sys
+from collections.abc import AsyncIterator
 from contextlib import ExitStack, suppress
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
 
@@ -25,9 +23,6 @@ from tests.support.fake_system import MountedDisk
 from tests.support.in_process_daemon import InProcessDaemon, daemon
 from tests.support.mailbox import mail_home
 from tests.support.polling import eventually
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator
 
 MIB = 1 << 20
 

@@ -1,9 +1,7 @@
 """What is wrong with the settings: the engine tells every warning, each once, and the message line hides none."""
 
-from __future__ import annotations
-
 import os
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 from sot_tui.base import paths
 from sot_tui.comm.home import CommHome
@@ -11,9 +9,6 @@ from sot_tui.engine.client import EventTopic, ReadEventLog
 from sot_tui.engine.service import Engine
 from sot_tui.screens.widgets.status_message import choose_status_message
 from sot_tui.screens.window_state import DashboardState
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 WRONG = {"colour": "'colour' is not known", "sound": "'sound' is not known", "mouse": "'mouse' is not true or false"}
 

@@ -1,7 +1,5 @@
 """A long reply that breaks off, on any transport."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 

@@ -1,15 +1,14 @@
 """Our own ops: reading the fleet, change notifications, and the user's commands (docs/reference/socket.md)."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os
 import subprocess
 import sys
+from collections.abc import AsyncIterator
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
@@ -48,9 +47,6 @@ from tests.support.control_client import DEADLINE_S, ControlClient, hello, reque
 from tests.support.in_process_daemon import InProcessDaemon, daemon
 from tests.support.mailbox import mail_home
 from tests.support.screens.real_engine import hold_lock, kill
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator
 
 LETTER = InboxMessage(
     3, MessageKind.DIRECTED, "a", "h", "r", "hi", "2026-01-01T00:00:00Z", read=False, inbox="h", mark="1-2"

@@ -1,18 +1,16 @@
 """What is kept for the person: private, bounded, no stranger's mark, never half a draft, nothing in the comm home."""
 
-from __future__ import annotations
-
 import errno
 import json
 import os
 import stat
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
 
 from sot_tui.base import json_file
+from sot_tui.base.disk import Disk
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.client import EditorTempFile, InboxMessage, MessageBody, MessageKind, SavedDraft, SavedDraftList
 from sot_tui.engine.mail import user_store
@@ -21,9 +19,6 @@ from tests.prompts.prompt_scene import FillingDisk
 from tests.protocol.faults.disks import Crash, CrashingDisk, FailingDisk, record_steps
 from tests.support.fake_system import EPOCH, FakeMachine, JumpingClock
 from tests.support.screens.fleets import inbox_message
-
-if TYPE_CHECKING:
-    from sot_tui.base.disk import Disk
 
 LETTER = InboxMessage(3, MessageKind.DIRECTED, "anna", "me", "r", "hello", "", read=True, inbox="me", mark="7-5")
 DRAFT = SavedDraft("to:anna", "anna", "half a\nmessage \u2028\x1b", "hello", "FAILED -> @anna: no", left=("a", "b"))

@@ -1,20 +1,15 @@
 """What `make bench` promises of its table, whatever becomes of a single figure."""
 
-from __future__ import annotations
-
 import sys
+from collections.abc import Iterator
+from pathlib import Path
 from types import SimpleNamespace
-from typing import TYPE_CHECKING
+
+import pytest
 
 from bench import __main__ as bench
 from bench.shared import table
 from bench.shared.measure import Figure, chain_independent_figures
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
-
-    import pytest
 
 
 def _fails() -> Iterator[Figure]:

@@ -1,14 +1,7 @@
 """The screen behind its queue: bounded, in order, honest about its lag, and past any fault of the model."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from sot_tui.engine.terminals.capsule.emulation import BATCH_BYTES, LAG_LIMIT, QueuedEmulator, extract_input_modes
-from sot_tui.wake.terminal import TerminalEmulator
-
-if TYPE_CHECKING:
-    from sot_tui.wake.terminal import ScreenSnapshot
+from sot_tui.wake.terminal import ScreenSnapshot, TerminalEmulator
 
 
 def text(screen: ScreenSnapshot) -> list[str]:

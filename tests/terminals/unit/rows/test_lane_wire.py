@@ -1,7 +1,5 @@
 """The lane's encoding: what goes in comes out, and what is no message is refused."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,9 +1,7 @@
 """The last screen of a run on disk: what was written is read, and what is no screen is unreadable, never absent."""
 
-from __future__ import annotations
-
 import json
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
@@ -11,9 +9,6 @@ from sot_tui.base.disk import Disk
 from sot_tui.base.errors import UnreadableError
 from sot_tui.engine.terminals import last_screen
 from sot_tui.wake.terminal import ScreenSnapshot, TerminalEmulator
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 
 def drawn(data: bytes, columns: int = 20, lines: int = 4) -> ScreenSnapshot:

@@ -1,10 +1,9 @@
 """Which process counts as the agent of a row's last run, and what is done about one that does not end."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
-from typing import TYPE_CHECKING
+from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 
@@ -15,10 +14,6 @@ from sot_tui.engine.terminals.capsule import orphans, run_folder
 from sot_tui.engine.terminals.capsule.orphans import stop_orphan_and_record_exit, stop_orphaned_agent
 from sot_tui.engine.terminals.capsule.run_folder import AgentRunRecord, RunFolderWriter
 from tests.support.fake_system import JumpingClock
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
 
 RUN = "0190aaaa-0000-7000-8000-000000000001"
 

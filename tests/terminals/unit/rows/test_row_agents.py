@@ -1,7 +1,5 @@
 """Which programs may run in a row, with which arguments and environment."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Extra arguments, permission modes and the newest conversation, at a start and at a resume."""
 
-from __future__ import annotations
-
 import json
 import os
 import shlex

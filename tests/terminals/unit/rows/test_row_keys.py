@@ -1,7 +1,5 @@
 """Keys, mouse and pastes as bytes: a table of what xterm sends."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given, strategies as st
 

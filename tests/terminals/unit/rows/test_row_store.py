@@ -1,7 +1,5 @@
 """The rows' files: written whole, read once, and never written over when they are not understood."""
 
-from __future__ import annotations
-
 import errno
 import os
 import tomllib

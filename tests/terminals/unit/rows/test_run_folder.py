@@ -1,7 +1,5 @@
 """What a run leaves on disk: its record, its recording, and what is removed of older runs."""
 
-from __future__ import annotations
-
 import errno
 import fcntl
 import json

@@ -1,7 +1,5 @@
 """What a dialog offers, by which keys, and that no part of it is left out."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Which lines of a screen count as a dialog, erring on the safe side."""
 
-from __future__ import annotations
-
 from sot_tui.wake import dialog
 from sot_tui.wake.terminal import TerminalEmulator
 

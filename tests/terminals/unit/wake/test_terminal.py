@@ -1,7 +1,5 @@
 """The terminal's own promises, one by one: what the agents' screens showed that stock pyte gets wrong."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

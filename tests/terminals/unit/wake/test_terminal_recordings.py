@@ -1,20 +1,15 @@
 """Every recording comes out as tmux showed it: text, cursor, dim cells, alternate screen, title and status."""
 
-from __future__ import annotations
-
 import json
 import unicodedata
+from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
+from sot_tui.wake.cells import Cell
 from sot_tui.wake.terminal import ScreenSnapshot, TerminalEmulator
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-
-    from sot_tui.wake.cells import Cell
 
 FOLDER = Path(__file__).parents[3] / "data" / "recordings"
 INDEX: list[dict[str, Any]] = json.loads((FOLDER / "index.json").read_text(encoding="utf-8"))["recordings"]

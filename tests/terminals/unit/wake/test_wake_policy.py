@@ -1,8 +1,6 @@
 """Every condition and every veto of the wake, each alone: what it refuses, its reason, and what it does not refuse."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
@@ -26,10 +24,7 @@ from sot_tui.wake.policy import (
     WakeAction,
 )
 from sot_tui.wake.prompt import WAKE_LINE, InputBoxAvailability
-from sot_tui.wake.terminal import TerminalEmulator
-
-if TYPE_CHECKING:
-    from sot_tui.wake.terminal import ScreenSnapshot
+from sot_tui.wake.terminal import ScreenSnapshot, TerminalEmulator
 
 COLUMNS = 80
 LINES = 12

@@ -4,8 +4,6 @@ New files are picked up by themselves (docs/internals/agent-integration.md). Eac
 event and just before the next one, so that a moment between two events is judged too.
 """
 
-from __future__ import annotations
-
 import json
 from functools import lru_cache
 from pathlib import Path

@@ -1,0 +1,13 @@
+"""The base of sot-tui's immutable values."""
+
+from typing import dataclass_transform
+
+from msgspec import Struct, field
+
+
+@dataclass_transform(frozen_default=True, field_specifiers=(field,))
+class Record(Struct, frozen=True):
+    """An immutable value with named fields. Two records are equal if their types and their fields are."""
+
+    replace = Struct.__replace__
+    """Return a copy in which the named fields have new values."""
