@@ -68,7 +68,7 @@ class _Project:
                 write_transcript(folder / "home", "claude", worktree, title, at - 600, branch=f"wt/{name}")
             record = TaskRecord(make_id(), Outcome.LANDED, at, f"../../worktrees/shop-wt-{name}", title)
             files = {f"src/articles/{name}/{part}.py": (at,) for part in range(8)}
-            records.append(record._replace(keys=(fingerprint(title),), name=name, target="main", files=files))
+            records.append(record.replace(keys=(fingerprint(title),), name=name, target="main", files=files))
         with edit_task_records(common) as editor:
             editor.save(*reversed(records))
 

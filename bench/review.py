@@ -89,7 +89,7 @@ def _create_tasks(folder: Path, tasks: int) -> SimulatedAgents:
         git("worktree", "add", tree, f"wt/{number}")
         at = began + number
         check = WorkCheck(CheckState.PASSED, updated_at=at, turn_ended_at=at, branch=f"wt/{number}", base="main")
-        records.append(CheckRecord(handle, tree, check._replace(repository=f"{main}/.git"), is_requested=True))
+        records.append(CheckRecord(handle, tree, check.replace(repository=f"{main}/.git"), is_requested=True))
     fleet.update_entries({record.agent: IDLE | {"root": record.folder} for record in records})
     stored = json.dumps(json_values.encode_value(StoredChecks(tuple(records))))
     open_check_file(fleet.home, fleet.environ).write_or_raise_user_error({"checks": stored})

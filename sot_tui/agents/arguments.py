@@ -5,8 +5,8 @@ definition lists such arguments. An option that the definition does not list is 
 """
 
 from collections.abc import Iterable, Mapping, Sequence
-from typing import NamedTuple
 
+from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
 lazy from sot_tui.agents.definition import AgentDefinition, Argv
 
@@ -16,7 +16,7 @@ MAX_BYTES = 1 << 15
 _ALWAYS_VALUED = ("--model", "-m")
 
 
-class CliArgument(NamedTuple):
+class CliArgument(Record):
     """An option with its values, or one positional argument."""
 
     option: str
@@ -54,7 +54,7 @@ def parse_arguments(definition: AgentDefinition, argv: Sequence[str]) -> list[Cl
             parsed.append(CliArgument(option, (arg,)))
             takes_value = arg == option and option not in definition.options.switches.split()
         elif takes_value:
-            parsed[-1] = parsed[-1]._replace(words=(*parsed[-1].words, arg))
+            parsed[-1] = parsed[-1].replace(words=(*parsed[-1].words, arg))
             # Only an option that takes a list goes on taking values.
             takes_value = parsed[-1].matches_any_option(definition.options.lists)
         else:

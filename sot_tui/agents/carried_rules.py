@@ -12,18 +12,19 @@ import json
 import os
 import re
 from collections.abc import Callable, Iterable, Sequence
-from typing import Any, NamedTuple
+from typing import Any
 
 from sot_tui.agents import codex, project_rules
 from sot_tui.agents.project_rules import AgentInProject, DeniedFiles, PathRule, ReadRule, compile_glob, escape_glob
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.records import Record
 lazy from sot_tui.agents.definition import Argv
 
 _MAX_NAMES = 20
 """A rule that matches more copied files is repeated as a pattern, since a command line has a size limit."""
 
 
-class ProjectCopies(NamedTuple):
+class ProjectCopies(Record):
     """The ignored files that a project's checkouts get, and where those checkouts are."""
 
     names: tuple[str, ...] = ()
@@ -105,14 +106,14 @@ def list_unprotected_names(agent: AgentInProject, names: Sequence[str]) -> list[
 
     Such a rule is the administrator's, or is in a profile that only the main checkout has. Raises RefusedError.
     """
-    agent = agent._replace(key=codex.TABLE.key)
+    agent = agent.replace(key=codex.TABLE.key)
     carried = set(_select_names([rule.pattern for rule in _list_carriable_codex_rules(agent)], agent, names))
     denied_there = DeniedFiles(_without_main_checkout(agent), only_own=True)
     return [name for name in _list_denied_originals(agent, names) if name not in carried and name not in denied_there]
 
 
 def _without_main_checkout(agent: AgentInProject) -> AgentInProject:
-    return agent._replace(originals=agent.folders)
+    return agent.replace(originals=agent.folders)
 
 
 def _list_carriable_codex_rules(agent: AgentInProject) -> list[ReadRule]:
@@ -122,7 +123,7 @@ def _list_carriable_codex_rules(agent: AgentInProject) -> list[ReadRule]:
 
 
 def _list_denied_originals(agent: AgentInProject, names: Sequence[str]) -> list[str]:
-    denied = DeniedFiles(agent._replace(folders=agent.originals), only_own=True)
+    denied = DeniedFiles(agent.replace(folders=agent.originals), only_own=True)
     return [name for name in names if name in denied]
 
 

@@ -8,15 +8,17 @@ terminal's state folder.
 import re
 from collections.abc import Sequence
 from contextlib import suppress
-from typing import NamedTuple
+
+from msgspec.structs import asdict
 
 from sot_tui.agents import arguments
 from sot_tui.base.json_file import JsonFile, stored_as
+from sot_tui.base.records import Record
 lazy from sot_tui.agents.definition import AgentDefinition, Argv
 lazy from sot_tui.base.disk import Disk
 
 
-class ModelChoice(NamedTuple):
+class ModelChoice(Record):
     model: str
     effort: str = ""
     """The reasoning effort, if the agent has it chosen with the model."""
@@ -50,7 +52,7 @@ def read_choice_from_screen(definition: AgentDefinition, lines: Sequence[str]) -
 
 def store_choice(disk: Disk, row_folder: str, agent: str, choice: ModelChoice) -> None:
     """Raises OSError."""
-    _open_file(disk, row_folder, agent).write(choice._asdict())
+    _open_file(disk, row_folder, agent).write(asdict(choice))
 
 
 def read_stored_choice(disk: Disk, row_folder: str, agent: str) -> ModelChoice | None:

@@ -10,10 +10,10 @@ import os
 import re
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from typing import NamedTuple
 lazy from glob import escape, glob
 
 from sot_tui.base import paths
+from sot_tui.base.records import Record
 from sot_tui.base.text import short_hash
 lazy from sot_tui.agents.definition import AgentDefinition
 lazy from sot_tui.comm.home import CommHome
@@ -25,7 +25,7 @@ ENVIRONMENT = f"{FILE}-environment"
 _MAX_FILE_BYTES = 1 << 17
 
 
-class PastConversation(NamedTuple):
+class PastConversation(Record):
     """An existing conversation that a newly started agent should resume or fork."""
 
     id: str

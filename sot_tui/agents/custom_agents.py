@@ -8,15 +8,20 @@ A file cannot enable hooks. `abilities.py` derives what its agent can do.
 
 import re
 from collections.abc import Mapping
-from typing import Any, NamedTuple
+from typing import Any
+
+from msgspec import field
 
 from sot_tui.agents import catalog
 from sot_tui.agents.definition import AgentDefinition
 from sot_tui.agents.report import STATES
 from sot_tui.base import config
+from sot_tui.base.records import Record
 lazy from sot_tui.base.disk import Disk
 
-KEYS = AgentDefinition._fields[AgentDefinition._fields.index("name") : AgentDefinition._fields.index("app")]
+KEYS = AgentDefinition.__struct_fields__[
+    AgentDefinition.__struct_fields__.index("name") : AgentDefinition.__struct_fields__.index("app")
+]
 """The fields that a file may set."""
 
 _LISTS = frozenset({"search", "start", "new", "resume", "fork", "task", "allow_poll"})
@@ -30,10 +35,10 @@ _PATTERNS = {
 _RESERVED_NAMES = frozenset({catalog.SHELL.key, catalog.SHELL.name, "command"})
 
 
-class LoadedAgentDefinitions(NamedTuple):
+class LoadedAgentDefinitions(Record):
     """All agent definitions, and the error for each rejected file, both by agent key."""
 
-    tables: Mapping[str, AgentDefinition] = catalog.BUILT_IN
+    tables: Mapping[str, AgentDefinition] = field(default_factory=catalog.BUILT_IN.copy)
     """The definitions, both built-in and custom."""
     errors: Mapping[str, str] = {}
 
@@ -62,7 +67,7 @@ def load_agent_definitions(disk: Disk, environ: Mapping[str, str]) -> LoadedAgen
             errors[key] = problem
         else:
             definition = definitions.get(key) or AgentDefinition(key=key, name=key, program=key, joins_as=key)
-            definitions[key] = definition._replace(
+            definitions[key] = definition.replace(
                 **{field: _collection_to_tuple(value) for field, value in fields.items()}
             )
     return LoadedAgentDefinitions(definitions, errors)

@@ -1,9 +1,9 @@
 """The schema of an agent definition. Each built-in agent is one `AgentDefinition` (docs/reference/agents.md)."""
 
 from collections.abc import Mapping, Sequence
-from typing import NamedTuple
 
 from sot_tui.base.paths import home_folder
+from sot_tui.base.records import Record
 
 HOOK = "hook"
 NOTIFY = "notify"
@@ -17,7 +17,7 @@ Argv = tuple[str, ...]
 Pairs = tuple[tuple[str, str], ...]
 
 
-class HookSpec(NamedTuple):
+class HookSpec(Record):
     """A hook to install in an agent's settings."""
 
     event: str
@@ -34,7 +34,7 @@ class HookSpec(NamedTuple):
     """The hook runs in the background, and starts a turn by exiting with code 2."""
 
 
-class AgentCliOptionKinds(NamedTuple):
+class AgentCliOptionKinds(Record):
     """Classifies an agent's command-line options. Each string is a space-separated list of names."""
 
     switches: str = ""
@@ -68,7 +68,7 @@ class AgentCliOptionKinds(NamedTuple):
     takes_prompt: bool = True
 
 
-class ServerArguments(NamedTuple):
+class ServerArguments(Record):
     """How to recognise an agent's server among processes."""
 
     command: str
@@ -108,7 +108,7 @@ class ServerArguments(NamedTuple):
         return is_parent and (server[:1] == (self.command,) or self.shared in server)
 
 
-class AgentDefinition(NamedTuple):
+class AgentDefinition(Record):
     """Describes how to start one kind of agent, read its state and install its hooks.
 
     In arguments, `{id}` is replaced by a conversation id and `{path}` by the terminal's PATH. Patterns are regexes.

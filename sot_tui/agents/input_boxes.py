@@ -1,9 +1,9 @@
 """Describes how each agent draws its input box and handles pasted text, so that `wake/input_box.py` can type in it."""
 
 import re
-from typing import NamedTuple
 
 from sot_tui.agents import catalog, claude, codex, copilot, gemini, opencode, pi
+from sot_tui.base.records import Record
 lazy from sot_tui.agents.definition import AgentDefinition, Pairs
 
 BORDERED = "bordered"
@@ -21,7 +21,7 @@ ERROR = "error"
 """The ways a turn can end early."""
 
 
-class InputBoxStyle(NamedTuple):
+class InputBoxStyle(Record):
     """The regexes and rules for recognising one agent's input box and typing into it. `(?!)` never matches."""
 
     shape: str
@@ -217,7 +217,7 @@ def get_input_box_style(definition: AgentDefinition, program: str = "") -> Input
     if definition.input:
         style = style or _FROM_FILE
         patterns = dict(definition.input)
-        return style._replace(
+        return style.replace(
             mark=_allow_line_to_end(patterns["mark"]),
             margin=_allow_line_to_end(patterns["margin"]) if "margin" in patterns else style.margin,
             hint=patterns.get("hint", style.hint),

@@ -4,12 +4,12 @@ The `fleet` package, which tracks running agents, creates these records. The `wo
 """
 
 from collections.abc import Iterable
-from typing import NamedTuple
 
 from sot_tui.agents.sessions.turn_mark import TurnMark
+from sot_tui.base.records import Record
 
 
-class AgentOrShellInFolder(NamedTuple):
+class AgentOrShellInFolder(Record):
     """An agent or shell that works in a folder, and whether it is busy."""
 
     name: str

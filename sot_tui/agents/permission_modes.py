@@ -11,10 +11,10 @@ import os
 import re
 from collections.abc import Sequence
 from contextlib import suppress
-from typing import NamedTuple
 
 from sot_tui.agents import arguments
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.records import Record
 lazy from sot_tui.agents.definition import AgentDefinition, Argv
 lazy from sot_tui.agents.sessions.session import get_nested_text, search_log_backwards
 lazy from sot_tui.base.disk import Disk
@@ -28,7 +28,7 @@ FOOTER_LINES = 12
 """The mode is looked for in this many non-empty lines at the bottom of the screen."""
 
 
-class _ObservedPermissionMode(NamedTuple):
+class _ObservedPermissionMode(Record):
     mode: str
     at: float
 

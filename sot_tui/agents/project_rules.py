@@ -18,6 +18,7 @@ from sot_tui.agents.definition import AgentDefinition, expand_home
 from sot_tui.agents.sessions.session import get_nested_value
 from sot_tui.base import config
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.records import Record
 
 _ALWAYS = 1 << 20
 """A rank above that of any path, for a rule that nothing overrides."""
@@ -25,7 +26,7 @@ _WILDCARDS = {"**/": "(?:.*/)?", "**": ".*", "*": "[^/]*", "?": "[^/]", "{": "(?
 _SANDBOX_KEYS = {"denyRead": ("deny", "Read"), "denyWrite": ("deny", "Edit"), "allowRead": ("allow", "Read")}
 
 
-class AgentInProject(NamedTuple):
+class AgentInProject(Record):
     """An agent's key, environment and arguments, and the folders whose settings would apply to its work."""
 
     key: str
@@ -55,7 +56,7 @@ class ReadRule(NamedTuple):
     """The permission profile of Codex's that it belongs to, if any."""
 
 
-class PathRule(NamedTuple):
+class PathRule(Record):
     """One of Claude Code's rules about files."""
 
     kind: str
@@ -68,7 +69,7 @@ class PathRule(NamedTuple):
     """The globs that rules like `Read(!.env.example)` take out of it."""
 
 
-class _ClaudeSource(NamedTuple):
+class _ClaudeSource(Record):
     """Claude Code's settings from one file or option."""
 
     folder: str

@@ -6,9 +6,10 @@ command, a startup question), and `state=clear` withdraws a report.
 """
 
 import binascii
-from typing import Any, NamedTuple
+from typing import Any
 
 from sot_tui.base.json_values import json_keys
+from sot_tui.base.records import Record
 
 IDLE = "idle"
 WORKING = "working"
@@ -46,7 +47,7 @@ PARTS_LIMIT = 32
 
 
 @json_keys(summary="says")
-class BackgroundTask(NamedTuple):
+class BackgroundTask(Record):
     """A sub-agent, command or question that runs alongside an agent's main turn."""
 
     id: str
@@ -61,7 +62,7 @@ class BackgroundTask(NamedTuple):
 
 
 @json_keys(summary="says")
-class StatusReport(NamedTuple):
+class StatusReport(Record):
     """An agent's most recently reported status."""
 
     state: str = ""
@@ -106,7 +107,7 @@ def apply_osc_status_report(previous: StatusReport, text: str, now: float) -> St
     if state == "clear":
         # Ids form a tree: clearing `a` also clears `a/b`. Clearing without an id withdraws everything.
         remaining = tuple(part for part in previous.parts if not f"{part.id}/".startswith(f"{name}/"))
-        return previous._replace(parts=remaining) if name and (remaining or previous.state) else NO_REPORT
+        return previous.replace(parts=remaining) if name and (remaining or previous.state) else NO_REPORT
     if state not in STATES:
         return previous
     message = _decode_base64(fields.get("msg", ""))
@@ -129,15 +130,15 @@ def apply_osc_status_report(previous: StatusReport, text: str, now: float) -> St
         description = message or _decode_base64(fields.get("title", ""))
         parts.append(BackgroundTask(name, state, description[:NAME_LIMIT], since))
     parts.sort(key=lambda part: part.state == BLOCKED)  # sort blocked tasks last, so truncation keeps them
-    return previous._replace(source=REPORT, app=app, parts=tuple(parts[-PARTS_LIMIT:]))
+    return previous.replace(source=REPORT, app=app, parts=tuple(parts[-PARTS_LIMIT:]))
 
 
 def status_report_from_json(data: Any) -> StatusReport:
     """Decode a report that another sot-tui process sent as a JSON list. Raises TypeError if it is malformed."""
     # The capsule's protocol may grow, so further fields are dropped.
-    report = StatusReport(*data[: len(StatusReport._fields)])
+    report = StatusReport(*data[: len(StatusReport.__struct_fields__)])
     parts: Any = report.parts
-    return report._replace(parts=tuple(BackgroundTask(*part[: len(BackgroundTask._fields)]) for part in parts))
+    return report.replace(parts=tuple(BackgroundTask(*part[: len(BackgroundTask.__struct_fields__)]) for part in parts))
 
 
 def _decode_base64(text: str) -> str:

@@ -9,7 +9,7 @@ import os
 import re
 import shlex
 from collections.abc import Callable, Container, Mapping
-from typing import Any, NamedTuple
+from typing import Any
 
 from sot_tui.agents import arguments, claude, codex, custom_agents, project_rules
 from sot_tui.agents.adapters.permissions import does_claude_trust
@@ -18,6 +18,7 @@ from sot_tui.agents.project_rules import AgentInProject
 from sot_tui.agents.sessions.session import get_nested_text, parse_json_object
 from sot_tui.base import runner
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.records import Record
 lazy from sot_tui.base.disk import Disk
 
 _LIST_SECS = 60.0
@@ -46,7 +47,7 @@ _CODEX_SETTINGS = (
 _SYSTEM_FOLDERS = ("/etc/", "/usr/", "/opt/", "/nix/")
 
 
-class ReviewerStart(NamedTuple):
+class ReviewerStart(Record):
     agent: AgentInProject
     program: str
     schema_path: str
@@ -55,7 +56,7 @@ class ReviewerStart(NamedTuple):
     """An empty file outside that folder, which only the user can read."""
 
 
-class Reviewer(NamedTuple):
+class Reviewer(Record):
     build_arguments: Callable[[ReviewerStart], list[str]]
     """Raises RefusedError if the reviewer would have more rights than the agent has in the project."""
     extract_answer: Callable[[bytes], object]

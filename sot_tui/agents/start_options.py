@@ -1,16 +1,16 @@
 """The options that make each agent load sot-tui's hooks, skills and policies at start, without installing anything."""
 
 from collections.abc import Iterable, Mapping
-from typing import NamedTuple
 
 from sot_tui.agents import claude, codex, copilot, gemini, opencode, pi
 from sot_tui.base import paths
+from sot_tui.base.records import Record
 lazy from sot_tui.agents.definition import AgentDefinition, HookSpec
 
 Version = tuple[int, ...]
 
 
-class AgentHookLoadingOptions(NamedTuple):
+class AgentHookLoadingOptions(Record):
     """The options that make an agent load sot-tui's hooks, skills and policies, for one run of the agent only.
 
     An empty field means that the agent has no such option.

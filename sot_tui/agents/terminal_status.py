@@ -6,20 +6,21 @@ does not read the user's agent definitions.
 
 import re
 from collections.abc import Sequence
-from typing import Any, NamedTuple
+from typing import Any
 
 from sot_tui.agents import catalog, limit_messages, report
 from sot_tui.agents.report import BLOCKED, DONE, ERROR, NO_REPORT, PROGRESS, SCREEN, TITLE, WORKING, StatusReport
+from sot_tui.base.records import Record
 lazy from sot_tui.agents.definition import AgentDefinition, Pairs
 
 LAST_LINES = 8
 """The number of non-empty lines at the bottom of the screen that are searched for status hints."""
 
-ANY_AGENT = catalog.SHELL._replace(titles=tuple(pair for agent in catalog.BUILT_IN.values() for pair in agent.titles))
+ANY_AGENT = catalog.SHELL.replace(titles=tuple(pair for agent in catalog.BUILT_IN.values() for pair in agent.titles))
 """The definition for an unknown program, which may be ssh or a wrapper around any agent."""
 
 
-class TerminalStatus(NamedTuple):
+class TerminalStatus(Record):
     """The window title, progress and status that a terminal's foreground program has reported."""
 
     report: StatusReport = NO_REPORT
@@ -47,14 +48,14 @@ def update_terminal_status(previous: TerminalStatus, source: str, text: str, now
         status = report.apply_osc_status_report(previous.report, text, now)
         viewed = previous.viewed and (status.state, status.summary) == (previous.report.state, previous.report.summary)
         if status != previous.report:
-            return previous._replace(report=status, title="", progress="", viewed=viewed)
+            return previous.replace(report=status, title="", progress="", viewed=viewed)
         return previous
     # Once a program sends status reports, its title and progress add nothing.
     if previous.report.state:
         return previous
     text = text[: report.NAME_LIMIT]
-    terminal = previous._replace(title=text) if source == TITLE else previous._replace(progress=text)
-    return previous if terminal == previous else terminal._replace(since=now, viewed=False)
+    terminal = previous.replace(title=text) if source == TITLE else previous.replace(progress=text)
+    return previous if terminal == previous else terminal.replace(since=now, viewed=False)
 
 
 def terminal_status_from_json(data: Any) -> TerminalStatus:
@@ -63,7 +64,7 @@ def terminal_status_from_json(data: Any) -> TerminalStatus:
     Raises TypeError or LookupError if the list is malformed.
     """
     # The capsule's protocol may grow, so further fields are dropped.
-    return TerminalStatus(report.status_report_from_json(data[0]), *data[1 : len(TerminalStatus._fields)])
+    return TerminalStatus(report.status_report_from_json(data[0]), *data[1 : len(TerminalStatus.__struct_fields__)])
 
 
 def terminal_status_to_status_report(terminal: TerminalStatus, definition: AgentDefinition = ANY_AGENT) -> StatusReport:
@@ -75,8 +76,8 @@ def terminal_status_to_status_report(terminal: TerminalStatus, definition: Agent
             break
         state = _find_state_by_text_patterns(patterns, [text])
         if state:
-            status = status._replace(state=state, source=source, since=terminal.since)
-    return status._replace(state=report.IDLE) if status.state == DONE and terminal.viewed else status
+            status = status.replace(state=state, source=source, since=terminal.since)
+    return status.replace(state=report.IDLE) if status.state == DONE and terminal.viewed else status
 
 
 def terminal_status_from_screen(status: str, title: str = "") -> TerminalStatus:
@@ -110,13 +111,13 @@ def _apply_agent_rules_to_report(status: StatusReport) -> StatusReport:
     """
     if status.state == BLOCKED and status.kind == "auth" and limit_messages.is_login_message(status.summary):
         # No dialog is open: the turn has failed, and the agent takes the next prompt as usual.
-        status = status._replace(state=ERROR, kind="")
+        status = status.replace(state=ERROR, kind="")
     definition = catalog.find_agent_by_app_name(status.app) or catalog.SHELL
-    parts = tuple(part._replace(command=_text_matches_regex(definition.command_part, part.id)) for part in status.parts)
-    parts = tuple(part._replace(summary="") if part.summary in definition.generic else part for part in parts)
-    status = status._replace(summary="") if status.summary in definition.generic else status
+    parts = tuple(part.replace(command=_text_matches_regex(definition.command_part, part.id)) for part in status.parts)
+    parts = tuple(part.replace(summary="") if part.summary in definition.generic else part for part in parts)
+    status = status.replace(summary="") if status.summary in definition.generic else status
     is_turn_over = status.state == WORKING and bool(parts) and _text_matches_regex(definition.turn_over, status.summary)
-    return status._replace(
+    return status.replace(
         state=DONE if is_turn_over else status.state, parts=parts, vague=status.summary == definition.vague
     )
 

@@ -11,19 +11,20 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing, suppress
 from glob import escape, glob
 from itertools import islice
-from typing import Any, NamedTuple
+from typing import Any
 lazy import sqlite3
 lazy from urllib.parse import quote
 
 from sot_tui.agents import conversations, gemini, opencode, pi
 from sot_tui.agents.sessions.session import READ_BYTES, get_nested_text, parse_json_object
 from sot_tui.base import paths
+from sot_tui.base.records import Record
 lazy from sot_tui.agents.definition import AgentDefinition
 
 _FIRST_RECORDS = 50
 
 
-class _ConversationCandidate(NamedTuple):
+class _ConversationCandidate(Record):
     id: str
     is_empty: bool = False
 

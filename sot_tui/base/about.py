@@ -6,9 +6,10 @@ clone it is read from git's files. The result is cached, so an upgrade does not 
 
 import os
 from functools import cache
-from typing import NamedTuple
 lazy import subprocess
 lazy from importlib.metadata import PackageNotFoundError, version as installed
+
+from sot_tui.base.records import Record
 
 RELEASE = "0.9.0"
 UNKNOWN = "(not installed)"
@@ -16,7 +17,7 @@ INSTALLATION = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(
 """The folder that holds this package: a `site-packages`, or a clone."""
 
 
-class Build(NamedTuple):
+class Build(Record):
     """One build of this program."""
 
     version: str

@@ -8,12 +8,13 @@ or the dashboard.
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from enum import Enum
-from typing import Any, NamedTuple
+from typing import Any
 lazy import tomllib
 lazy from difflib import get_close_matches
 
 from sot_tui.base import paths, text_encoding, user_input
 from sot_tui.base.disk import Disk
+from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
 
 MAX_FILE_BYTES = 1 << 20
@@ -60,7 +61,7 @@ class SettingType(Enum):
     LINES = "a list of one-line texts in quotes"
 
 
-class SettingSpec(NamedTuple):
+class SettingSpec(Record):
     """The definition of a setting in `tui.toml`."""
 
     name: str
@@ -236,7 +237,7 @@ class SettingSource(Enum):
     ENVIRONMENT = "environment"
 
 
-class Config(NamedTuple):
+class Config(Record):
     """The settings in effect, with the source of each value and the warnings from reading the file."""
 
     path: str

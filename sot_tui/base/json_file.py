@@ -10,10 +10,11 @@ import os
 from _thread import get_ident
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
-from typing import Any, NamedTuple
+from typing import Any
 
 from sot_tui.base import jsonline, paths
 from sot_tui.base.errors import UnreadableError
+from sot_tui.base.records import Record
 lazy from sot_tui.base.disk import Disk
 lazy from sot_tui.base.json_values import decode_stored
 
@@ -41,7 +42,7 @@ class DamagedFileError(OSError):
     """A file is not valid JSON, or does not have the expected shape."""
 
 
-class JsonFile(NamedTuple):
+class JsonFile(Record):
     """A versioned JSON file, read through a `parse` function that gets the file's fields.
 
     That is usually `stored_as(kind)`. If it raises a lookup, type or value error, the file is reported as damaged.

@@ -10,13 +10,16 @@ never run half understood. Windows and stored files decode with `lenient`, which
 Verbs use this module, so it never loads `typing`, and loads `dataclasses` only when it is given a dataclass.
 """
 
-import sys
 import types
 from collections.abc import Callable, Mapping
 from enum import Enum
 from functools import cache
-from typing import Any, NamedTuple
+from typing import Any, get_type_hints
 lazy from dataclasses import MISSING, fields
+
+import msgspec
+
+from sot_tui.base.records import Record
 
 OMITTED_IF_EMPTY = {"omitted_if_empty": True}
 """The metadata of a dataclass field that is encoded only when it has a value."""
@@ -52,7 +55,7 @@ def none_as_zero[T](*names: str) -> Callable[[type[T]], type[T]]:
     return register
 
 
-class JsonField(NamedTuple):
+class JsonField(Record):
     """How one field of a record appears in JSON."""
 
     record: type
@@ -93,7 +96,7 @@ def encode_value(value: Any) -> Any:
         return value
     if isinstance(value, Enum):
         return value.name.lower()
-    if _is_dataclass(value) and not isinstance(value, type):
+    if isinstance(value, Record) or (_is_dataclass(value) and not isinstance(value, type)):
         parts = ((field, getattr(value, field.name)) for field in list_json_fields(value.__class__))
         return {field.key: field.encode(part) for field, part in parts if part or not field.is_omitted_if_empty}
     if isinstance(value, tuple) and hasattr(value, "_fields"):
@@ -123,7 +126,7 @@ def decode_value(kind: Any, data: Any, *, lenient: bool = False) -> Any:
     """Build a value of the given type from JSON data. Raises JsonDecodingError if the data does not match."""
     if kind in {str, int, float, bool}:
         return _decode_scalar(kind, data)
-    if isinstance(kind, type) and (_is_dataclass(kind) or hasattr(kind, "_fields")):
+    if isinstance(kind, type) and (_is_dataclass(kind) or hasattr(kind, "__match_args__")):
         return _decode_record(kind, data, lenient=lenient)
     if isinstance(kind, type) and issubclass(kind, Enum):
         members = [item for item in kind if item.name.lower() == data]
@@ -196,20 +199,7 @@ def _decode_optional(kinds: tuple[Any, ...], data: Any, *, lenient: bool) -> Any
 @cache
 def get_field_types(kind: Any) -> dict[str, Any]:
     """Evaluate a record's field annotations. Their module must import each name but `Mapping` at run time."""
-    names = _map_fields_to_is_required(kind)
-    field_types = {}
-    for base in reversed(kind.__mro__):
-        for name, annotation in getattr(base, "__annotations__", {}).items():
-            if name in names:
-                field_types[name] = _evaluate_annotation(annotation, base.__module__)
-    return field_types
-
-
-def _evaluate_annotation(annotation: Any, module: str) -> Any:
-    source = getattr(annotation, "__forward_arg__", annotation)  # `typing.NamedTuple` wraps the string
-    if not isinstance(source, str):
-        return source
-    return eval(source, vars(sys.modules[module]), {"Mapping": Mapping})  # noqa: S307  (our source, never data)
+    return get_type_hints(kind)
 
 
 def _is_dataclass(value: object) -> bool:
@@ -220,6 +210,8 @@ def _map_fields_to_is_required(kind: Any) -> dict[str, bool]:
     """Map each field name of a dataclass or named tuple to whether it is required, that is, has no default."""
     if _is_dataclass(kind):
         return {item.name: item.default is MISSING and item.default_factory is MISSING for item in fields(kind)}
+    if issubclass(kind, Record):
+        return {item.name: item.required for item in msgspec.structs.fields(kind)}
     return {name: name not in kind._field_defaults for name in kind._fields}
 
 

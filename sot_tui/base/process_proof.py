@@ -22,6 +22,7 @@ from typing import NamedTuple, Protocol
 from sot_tui.base import processes
 from sot_tui.base.process_backends import procfs
 from sot_tui.base.processes import UnknownProcessInfo
+from sot_tui.base.records import Record
 lazy from sot_tui.base import darwin
 lazy from sot_tui.base.process_backends.interface import ProcessStatus
 
@@ -173,7 +174,7 @@ class ProcessLiveness(Enum):
     """Unknown on every machine: the record has no proof fields."""
 
 
-class LivenessVerdict(NamedTuple):
+class LivenessVerdict(Record):
     """Whether a lock holder is alive, with explanations for the error message and the dashboard's locks screen."""
 
     liveness: ProcessLiveness

@@ -9,7 +9,7 @@ user. Requests are never retried and always have a timeout.
 import os
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
-from typing import IO, Any, NamedTuple, Protocol
+from typing import IO, Any, Protocol
 lazy import _socket
 lazy import select
 lazy import subprocess
@@ -20,6 +20,7 @@ lazy from subprocess import Popen
 from sot_tui.base import jsonline, peers, processes
 from sot_tui.base.clock import Clock, read_env_seconds
 from sot_tui.base.program import NO_PROGRAMS_VARIABLE
+from sot_tui.base.records import Record
 from sot_tui.client import endpoints
 from sot_tui.client.endpoints import SshEndpoint
 from sot_tui.comm import frames
@@ -57,7 +58,7 @@ NO_CONNECTION_SHARING = ("-o", "ControlMaster=no", "-o", "ControlPath=none")
 _REMOTE_PATH_SETUP = 'PATH="$HOME/.local/share/sot/bin:$HOME/.cargo/bin:$HOME/.local/bin:$PATH"'
 
 
-class ClientIdentity(NamedTuple):
+class ClientIdentity(Record):
     """The client's identity, as sent to the daemon in the opening (hello) frame of a connection."""
 
     host: str
@@ -75,7 +76,7 @@ def build_client_identity(environ: Mapping[str, str], host: str, name: str, comm
     return ClientIdentity(host, name, "agent" if environ.get("SOT_WORKSPACE") else "cli", comm_home)
 
 
-class DaemonResponse(NamedTuple):
+class DaemonResponse(Record):
     """A response from the daemon, either a success or a refusal."""
 
     payload: dict[str, Any]
@@ -101,7 +102,7 @@ class DaemonResponse(NamedTuple):
         return self.error_message.startswith("unknown op")
 
 
-class NoResponse(NamedTuple):
+class NoResponse(Record):
     """A request that got no response. The daemon may still have carried it out, unless `unsent` is set."""
 
     reason: str
@@ -114,7 +115,7 @@ class NoResponse(NamedTuple):
     """The daemon's process, if nothing was sent because that is suspended."""
 
 
-class DaemonFrame(NamedTuple):
+class DaemonFrame(Record):
     """A decoded frame of the daemon protocol."""
 
     kind: str
@@ -202,7 +203,7 @@ def send_request(
     transport = _open_transport(clock, endpoint, deadline)
     if isinstance(transport, NoResponse):
         reason = f"{no_response}: {transport.reason}" if transport.reason else no_response
-        return transport._replace(reason=reason, unsent=True)
+        return transport.replace(reason=reason, unsent=True)
     send_error = ""
     read_error = ""
     response = None
@@ -227,7 +228,7 @@ def send_request(
 def _encode_hello_for_endpoint(identity: ClientIdentity, endpoint: str) -> bytes:
     # Comm home paths cannot be compared across machines, so the path is sent only to a local daemon.
     comm_home = identity.comm_home if endpoint.startswith("unix:") else ""
-    return encode_hello(identity._replace(comm_home=comm_home))
+    return encode_hello(identity.replace(comm_home=comm_home))
 
 
 def encode_hello(identity: ClientIdentity, client_id: str = "sot-comm") -> bytes:

@@ -12,18 +12,20 @@ import os
 import sys
 from collections.abc import Mapping
 from contextlib import suppress
-from typing import NamedTuple
+
+from msgspec.structs import astuple
 
 from sot_tui.base import about, paths
 from sot_tui.base.disk import read_first_bytes
 from sot_tui.base.process_backends import posix_lock
+from sot_tui.base.records import Record
 from sot_tui.comm.mounts import NETWORK_TYPES, find_mount_for_path_cached
 lazy from sot_tui.comm.home import CommHome
 
 _MAX_RECORD_BYTES = 4096
 
 
-class HeldDaemonLock(NamedTuple):
+class HeldDaemonLock(Record):
     """The daemon lock, held by this process until `release_daemon_lock` or exit."""
 
     descriptor: int
@@ -31,7 +33,7 @@ class HeldDaemonLock(NamedTuple):
     """The descriptor of the POSIX lock; None if it could not be taken."""
 
 
-class DaemonLockHolder(NamedTuple):
+class DaemonLockHolder(Record):
     """The process that holds the daemon lock, as recorded in the lock file."""
 
     pid: str
@@ -51,7 +53,7 @@ class DaemonLockHolder(NamedTuple):
         return about.Build(self.version, self.built)
 
 
-class DaemonLockUnavailable(NamedTuple):
+class DaemonLockUnavailable(Record):
     """The lock cannot be used in this state directory, so no engine can run."""
 
     reason: str
@@ -72,8 +74,9 @@ def try_acquire_daemon_lock(
             f"{paths.daemon_state_folder(environ)} is on {kind}, where no lock shows whether another dashboard runs; "
             "set XDG_STATE_HOME to a folder on this machine's own disk"
         )
+    build = about.get_running_build()
     holder = DaemonLockHolder(
-        str(home.procs.pid()), home.path, process_kind, *about.get_running_build(), about.INSTALLATION
+        str(home.procs.pid()), home.path, process_kind, build.version, build.commit_time, about.INSTALLATION
     )
     try:
         paths.make_daemon_state_folder(home.disk, environ)
@@ -89,7 +92,7 @@ def try_acquire_daemon_lock(
         return DaemonLockUnavailable(f"{path} could not be locked: {error.strerror}")
     with suppress(OSError):  # the lock is valid even if the record cannot be written
         home.disk.truncate(descriptor, 0)
-        home.disk.write(descriptor, os.fsencode("".join(f"{field}\n" for field in holder)))
+        home.disk.write(descriptor, os.fsencode("".join(f"{field}\n" for field in astuple(holder))))
     proof = None
     with suppress(OSError):  # the lock still excludes other engines, but hooks will not trust this one
         proof = posix_lock.recreate_and_lock_file(paths.daemon_pid_lock_path(environ))
@@ -128,7 +131,11 @@ def read_last_lock_holder(home: CommHome, environ: Mapping[str, str]) -> DaemonL
     except OSError:
         return DaemonLockHolder("")
     # Another daemon implementation may write anything here.
-    return DaemonLockHolder(*lines[: len(DaemonLockHolder._fields)]) if lines[0].isdecimal() else DaemonLockHolder("")
+    return (
+        DaemonLockHolder(*lines[: len(DaemonLockHolder.__struct_fields__)])
+        if lines[0].isdecimal()
+        else DaemonLockHolder("")
+    )
 
 
 def find_current_lock_holder(home: CommHome, environ: Mapping[str, str]) -> DaemonLockHolder:

@@ -11,10 +11,10 @@ import os
 import stat
 import sys
 from collections.abc import Mapping
-from typing import NamedTuple
 lazy import _socket
 lazy import hashlib
 
+from sot_tui.base.records import Record
 from sot_tui.client import topology
 from sot_tui.client.topology import PLAIN_NAME, NoRouteToMachine
 from sot_tui.comm import names
@@ -26,13 +26,13 @@ PATH_LIMIT = 103 if sys.platform == "darwin" else 107
 """The maximum length of a socket path in bytes, without the trailing NUL (sockaddr_un)."""
 
 
-class UnixEndpoint(NamedTuple):
+class UnixEndpoint(Record):
     """The address of a Unix socket on this machine."""
 
     path: str
 
 
-class SshEndpoint(NamedTuple):
+class SshEndpoint(Record):
     """The address of a daemon that is reached over ssh."""
 
     target: str
@@ -40,7 +40,7 @@ class SshEndpoint(NamedTuple):
     """The machine to reach through its link to `target`. Empty for the target's own daemon."""
 
 
-class EndpointLookupResult(NamedTuple):
+class EndpointLookupResult(Record):
     """The address (endpoint) that was found for a daemon, if any, and the warnings from looking it up."""
 
     endpoint: str

@@ -7,8 +7,11 @@ machine confirmed it. No I/O.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Any, NamedTuple
+from typing import Any
 
+from msgspec.structs import asdict
+
+from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
 from sot_tui.client import client as wire, endpoints, topology
 from sot_tui.client.endpoints import SshEndpoint
@@ -32,11 +35,11 @@ MAX_MESSAGE_CHARS = 8192
 # Responses from linked machines
 
 
-class MessageDeliveredOverLink(NamedTuple):
+class MessageDeliveredOverLink(Record):
     """A linked machine stored the message in the recipient's inbox and flushed it to disk."""
 
 
-class LinkDeliveryRefused(NamedTuple):
+class LinkDeliveryRefused(Record):
     """A refusal to deliver a message, either from one linked machine or combined from all of them."""
 
     code: str
@@ -44,7 +47,7 @@ class LinkDeliveryRefused(NamedTuple):
     """The error message for the sender."""
 
 
-class LinkDeliveryTimedOut(NamedTuple):
+class LinkDeliveryTimedOut(Record):
     """A linked machine did not respond in time, so it may or may not have delivered the message."""
 
     host: str
@@ -132,7 +135,7 @@ def next_reconnect_delay(previous_delay: float, lasted_s: float) -> float:
     return min(LONGEST_PAUSE_SECS, previous_delay * 2)
 
 
-class ExpectedHubLinks(NamedTuple):
+class ExpectedHubLinks(Record):
     """The connections to or from the hub that a machine should have, according to `hosts.toml`."""
 
     hub: str = ""
@@ -156,7 +159,7 @@ def find_expected_hub_links(hosts: MachineTopology | NoRouteToMachine | None, ho
 # Link status
 
 
-class LinkStatus(NamedTuple):
+class LinkStatus(Record):
     """A daemon's report on its connection to the hub, and on the machines connected to it."""
 
     hub: str = ""
@@ -179,7 +182,7 @@ def parse_link_status(payload: object) -> LinkStatus | None:
     """Parse the link status in a daemon's response. Return None if it is missing or malformed."""
     if not isinstance(payload, dict):
         return None
-    fields: Mapping[str, Any] = {key: payload.get(key, default) for key, default in LinkStatus()._asdict().items()}
+    fields: Mapping[str, Any] = {key: payload.get(key, default) for key, default in asdict(LinkStatus()).items()}
     texts = (fields["hub"], fields["why"])
     numbers = (fields["since_s"], fields["next_try_s"])
     if not all(isinstance(item, str) for item in texts) or not isinstance(fields["up"], bool):

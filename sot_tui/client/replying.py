@@ -9,10 +9,10 @@ import fcntl
 import os
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
-from typing import NamedTuple
 
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.records import Record
 from sot_tui.client import routes
 from sot_tui.comm import questions
 from sot_tui.comm.questions import AgentToAgentQuestion, QuestionReply
@@ -25,7 +25,7 @@ class ReplyNotDelivered(RefusedError):
     """The asker could not be reached, so the question is still open."""
 
 
-class SentAnswer(NamedTuple):
+class SentAnswer(Record):
     """The parts of the confirmation that an agent's question or request was answered."""
 
     choice: str

@@ -11,9 +11,9 @@ reported only after the line is flushed, and only for an address that a live ses
 
 import os
 from collections.abc import Mapping
-from typing import NamedTuple
 
 from sot_tui.base.clock import format_timestamp
+from sot_tui.base.records import Record
 from sot_tui.comm import frames, inbox, inbox_lock, mounts, names, registry
 lazy from sot_tui.client import client as wire, endpoints
 lazy from sot_tui.comm.home import CommHome
@@ -29,7 +29,7 @@ ANSWER_SECS = 3.0
 """Extra seconds to wait for the daemon beyond the lock timeout, so that a last-moment filing is seen (RES-07)."""
 
 
-class SendSuccess(NamedTuple):
+class SendSuccess(Record):
     """The message was stored in the recipient's inbox."""
 
     message: str
@@ -40,7 +40,7 @@ class SendSuccess(NamedTuple):
     """Whether a daemon filed the message. The result of a direct append is printed indented."""
 
 
-class SendFailure(NamedTuple):
+class SendFailure(Record):
     """The message was not delivered."""
 
     message: str
@@ -49,7 +49,7 @@ class SendFailure(NamedTuple):
     """A note for stderr."""
 
 
-class _OutgoingMessage(NamedTuple):
+class _OutgoingMessage(Record):
     sender: str
     to: str
     text: str

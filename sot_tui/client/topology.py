@@ -9,7 +9,7 @@ and contacts no machine.
 import os
 import re
 from collections.abc import Callable, Mapping
-from typing import Any, NamedTuple
+from typing import Any
 
 from sot_tui.base import paths, user_input
 from sot_tui.base.config import (
@@ -21,6 +21,7 @@ from sot_tui.base.config import (
 )
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.records import Record
 
 PLAIN_NAME = re.compile(r"[a-z0-9][a-z0-9._-]{0,252}", re.ASCII)
 """The syntax of machine names and ssh targets (docs/reference/socket.md). No host name is longer."""
@@ -29,7 +30,7 @@ _SECTIONS = frozenset({"host", "monitor"})
 _BOOLEAN_KEYS = ("daemon", "frontend")
 
 
-class MachineConfig(NamedTuple):
+class MachineConfig(Record):
     """The settings of one `[host.NAME]` section in `hosts.toml`."""
 
     daemon: bool = False
@@ -38,7 +39,7 @@ class MachineConfig(NamedTuple):
     """Whether a user works there. Such a machine has its own comm folder and reaches the hub over ssh."""
 
 
-class MachineTopology(NamedTuple):
+class MachineTopology(Record):
     """The machines listed in `hosts.toml`, and which of them is the hub."""
 
     hub: str
@@ -46,7 +47,7 @@ class MachineTopology(NamedTuple):
     warnings: tuple[str, ...] = ()
 
 
-class NoRouteToMachine(NamedTuple):
+class NoRouteToMachine(Record):
     """No route is available, for example because `hosts.toml` is invalid or does not list the machine."""
 
     reason: str

@@ -10,10 +10,10 @@ Two older formats are accepted: a bare count (FRM-08), and a timestamp. With a t
 line that has a later `ts` (FRM-04).
 """
 
-from typing import NamedTuple
 lazy from zlib import crc32
 
 from sot_tui.base.jsonline import decode_leniently_like_jq
+from sot_tui.base.records import Record
 
 _BIT_REVERSAL = bytes(int(f"{byte:08b}"[::-1], 2) for byte in range(256))
 
@@ -23,7 +23,7 @@ _MAX_COUNT_DIGITS = 18
 """A count with more digits than this is past the end of any inbox."""
 
 
-class ReadPosition(NamedTuple):
+class ReadPosition(Record):
     """The position of the first unread line in an inbox."""
 
     lines: int

@@ -8,16 +8,17 @@ unread mail only if it is addressed to the inbox's owner and was sent by someone
 """
 
 import re
-from typing import Any, NamedTuple
+from typing import Any
 
 from sot_tui.base.jsonline import StrictJsonError, decode_leniently_like_jq, decode_object, encode_compact
+from sot_tui.base.records import Record
 
 PROMPT_COPY = "(prompt)"
 """The `to` of an answer that the inbox's owner has got as a prompt. It is kept for the thread and for `wait`."""
 _SURROGATE = re.compile("[\ud800-\udfff]")
 
 
-class ParsedInboxMessage(NamedTuple):
+class ParsedInboxMessage(Record):
     """A parsed inbox line. Each field is a string, empty if the line lacks it."""
 
     sender: str

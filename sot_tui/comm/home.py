@@ -10,13 +10,13 @@ import errno
 import os
 import stat
 from contextlib import suppress
-from typing import NamedTuple
 
 from sot_tui.base import paths, user_input
 from sot_tui.base.clock import Clock, SystemClock
 from sot_tui.base.disk import FILE_MODE, FOLDER_MODE, Disk
 from sot_tui.base.paths import home_folder
 from sot_tui.base.process_proof import ProcessInfoProvider, SystemProcessInfo
+from sot_tui.base.records import Record
 
 PROTOCOL_VERSION = 1
 """The version that a new registry gets and a join checks (VER-01)."""
@@ -40,7 +40,7 @@ _PRIVATE_PREFIXES = (
 )
 
 
-class CommHome(NamedTuple):
+class CommHome(Record):
     """The comm home: its file paths, and the disk, clock and process lookups to use.
 
     Tests replace those three with fakes.

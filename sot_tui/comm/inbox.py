@@ -14,8 +14,8 @@ computed from the bytes that were read, not from a second read (RDR-03).
 import os
 from collections.abc import Iterator
 from contextlib import suppress
-from typing import NamedTuple
 
+from sot_tui.base.records import Record
 from sot_tui.comm import cursor, frames, inbox_lock, mounts, unread_cache
 from sot_tui.comm.cursor import ReadPosition
 from sot_tui.comm.inbox_lock import HeldInboxLock, LockMode
@@ -31,14 +31,14 @@ _MAX_CURSOR_BYTES = 4096
 # -- writing -----------------------------------------------------------------------------------------------------------
 
 
-class MessagesAppended(NamedTuple):
+class MessagesAppended(Record):
     """The message was appended to the inbox and flushed to disk."""
 
     cut_bytes: int
     """Length of a dead writer's partial line that was truncated first, or 0."""
 
 
-class AppendFailed(NamedTuple):
+class AppendFailed(Record):
     """The message could not be appended to the inbox."""
 
     reason: str
@@ -167,20 +167,20 @@ def _format_append_error(error: OSError) -> str:
 # -- reading ----------------------------------------------------------------------------------------------------------
 
 
-class InboxBusy(NamedTuple):
+class InboxBusy(Record):
     """A writer holds the inbox lock, so the read must be retried. The cursor has not moved."""
 
     message: str
 
 
-class InboxReadFailed(NamedTuple):
+class InboxReadFailed(Record):
     """The inbox exists but could not be read. This must not be treated as an empty inbox."""
 
     why: str
     """The error, worded to go in parentheses in a message."""
 
 
-class UnreadMessageBatch(NamedTuple):
+class UnreadMessageBatch(Record):
     """The inbox lines after the read cursor, taken in one read under the lock."""
 
     lines: list[bytes]
@@ -197,7 +197,7 @@ class UnreadMessageBatch(NamedTuple):
     """A warning to show first, if the lock failed and the inbox was read without it."""
 
 
-class UnreadCount(NamedTuple):
+class UnreadCount(Record):
     """The amount of unread mail in an inbox."""
 
     unread: int
@@ -232,11 +232,11 @@ def read_unread_batch(
     )
 
 
-class ReadPositionSaved(NamedTuple):
+class ReadPositionSaved(Record):
     """The result of saving the read cursor successfully. The next poll starts after the messages just read."""
 
 
-class ReadPositionNotSaved(NamedTuple):
+class ReadPositionNotSaved(Record):
     """The read cursor could not be saved, so the same messages will be shown again."""
 
     message: str
@@ -338,7 +338,7 @@ def read_inbox_and_cursor_fingerprint(home: CommHome, handle: str) -> tuple[obje
     return (*inbox_part, *cursor_part)
 
 
-class _UnreadRange(NamedTuple):
+class _UnreadRange(Record):
     """The byte range of an inbox's unread lines."""
 
     position: ReadPosition
@@ -347,7 +347,7 @@ class _UnreadRange(NamedTuple):
     """The offset just after the last complete line."""
 
 
-class _InboxScanResult(NamedTuple):
+class _InboxScanResult(Record):
     """The result of inspecting an inbox under the shared lock."""
 
     unread_range: _UnreadRange

@@ -12,10 +12,11 @@ import os
 from collections.abc import Mapping
 from contextlib import suppress
 from enum import Enum
-from typing import ClassVar, NamedTuple
+from typing import ClassVar
 lazy import threading
 
 from sot_tui.base.clock import read_env_seconds
+from sot_tui.base.records import Record
 from sot_tui.comm.mounts import NFS_MANAGER
 lazy from sot_tui.comm.home import CommHome
 
@@ -46,7 +47,7 @@ class LockMode(Enum):
     READER = _SHARED
 
 
-class HeldInboxLock(NamedTuple):
+class HeldInboxLock(Record):
     """An acquired inbox lock. Release it with `release_inbox_lock`."""
 
     descriptor: int
@@ -56,7 +57,7 @@ class InboxLockTimeout:
     """Another process held the inbox lock until the timeout."""
 
 
-class InboxLockFailed(NamedTuple):
+class InboxLockFailed(Record):
     """The inbox lock could not be acquired because of an error, not because another process holds it."""
 
     why: str

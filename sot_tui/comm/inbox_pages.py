@@ -8,8 +8,8 @@ line is gone at the next read. An inbox may have 100,000 lines and a line 10 MB,
 import os
 import sys
 from collections.abc import Callable
-from typing import NamedTuple
 
+from sot_tui.base.records import Record
 from sot_tui.comm import cursor, inbox
 from sot_tui.comm.inbox import InboxReadFailed
 lazy from sot_tui.comm.home import CommHome
@@ -23,7 +23,7 @@ _COUNT_BLOCK_BYTES = 1 << 20
 """Block size for counting newlines."""
 
 
-class InboxLine(NamedTuple):
+class InboxLine(Record):
     """One inbox line, with its line number and whether it has been read."""
 
     number: int
@@ -34,7 +34,7 @@ class InboxLine(NamedTuple):
     """Whether the reader's cursor has passed it."""
 
 
-class InboxPage(NamedTuple):
+class InboxPage(Record):
     """A page of inbox lines, newest last."""
 
     lines: list[InboxLine]
@@ -42,7 +42,7 @@ class InboxPage(NamedTuple):
     """Number of complete lines in the inbox."""
 
 
-class InboxSearchMatches(NamedTuple):
+class InboxSearchMatches(Record):
     """The result of searching one part of an inbox."""
 
     lines: list[InboxLine]

@@ -7,11 +7,11 @@ are created by hard link (TAK-02), and read in a way that bypasses NFS caches (R
 import errno
 import os
 from enum import Enum
-from typing import NamedTuple
 
 from sot_tui.base.disk import NotRegularFileError, read_first_bytes
 from sot_tui.base.process_proof import ProcessRecord, build_record_for_this_process, parse_process_record
 from sot_tui.base.race_points import notify_test_of_race_point
+from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
 from sot_tui.comm.mounts import comm_home_guarantees_fresh_reads
 lazy from sot_tui.comm.home import CommHome
@@ -53,7 +53,7 @@ class LockFileState(Enum):
     """Something that could not be read. Never reclaimed."""
 
 
-class LockFileContent(NamedTuple):
+class LockFileContent(Record):
     """The result of reading a lock file or a reclaim marker."""
 
     state: LockFileState
@@ -62,7 +62,7 @@ class LockFileContent(NamedTuple):
     """The unparsable text, or the reason why the file could not be read."""
 
 
-class HardLinkResult(NamedTuple):
+class HardLinkResult(Record):
     """The result of trying to create a lock file or a reclaim marker by hard link."""
 
     created: bool = False
@@ -177,7 +177,7 @@ def reclaim_marker_path(home: CommHome, record: ProcessRecord) -> str:
     return f"{home.path}/{MARKER_PREFIX}{record.id_for_file_names}"
 
 
-class LockHolderIdentity(NamedTuple):
+class LockHolderIdentity(Record):
     """This process's identity as a holder of the registry lock."""
 
     expires_at: float

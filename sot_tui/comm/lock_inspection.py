@@ -1,9 +1,9 @@
 """Read-only inspection of the registry lock and its reclaim markers."""
 
 import os
-from typing import NamedTuple
 
 from sot_tui.base.process_proof import ProcessRecord, check_process_liveness, is_current_process
+from sot_tui.base.records import Record
 from sot_tui.comm.lock_files import (
     MARKER_PREFIX,
     LockFileState,
@@ -24,7 +24,7 @@ from sot_tui.comm.registry_lock import is_lock_in_use_by_this_process
 lazy from sot_tui.comm.home import CommHome
 
 
-class RegistryLockSnapshot(NamedTuple):
+class RegistryLockSnapshot(Record):
     """A snapshot of the registry lock. It is taken without locking, so it may already be out of date."""
 
     state: LockFileState
@@ -42,7 +42,7 @@ class RegistryLockSnapshot(NamedTuple):
     """The complete FAILED line, without a prefix."""
 
 
-class ReclaimMarker(NamedTuple):
+class ReclaimMarker(Record):
     """A reclaim marker: a file by which a process claims the right to remove a dead process's lock."""
 
     path: str
@@ -55,7 +55,7 @@ class ReclaimMarker(NamedTuple):
     """A description of whether the marker's creator is alive."""
 
 
-class RegistryLockReclaimMarkers(NamedTuple):
+class RegistryLockReclaimMarkers(Record):
     """The marker files by which processes have claimed the right to remove a dead process's registry lock."""
 
     chain: tuple[ReclaimMarker, ...] = ()

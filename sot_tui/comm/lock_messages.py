@@ -1,9 +1,9 @@
 """Error messages and recovery advice for the registry lock, worded as protocol rules FLD-01 to FLD-11 require."""
 
 from enum import Enum
-from typing import NamedTuple
 
 from sot_tui.base.process_proof import ProcessLiveness, ProcessRecord
+from sot_tui.base.records import Record
 from sot_tui.comm.lock_files import LockFileContent, LockFileState
 lazy from sot_tui.comm.home import CommHome
 
@@ -23,7 +23,7 @@ class LockFailureKind(Enum):
     """An error kept this process from taking the lock."""
 
 
-class LockFailure(NamedTuple):
+class LockFailure(Record):
     """The details of a failed attempt to acquire the registry lock."""
 
     kind: LockFailureKind

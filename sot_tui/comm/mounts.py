@@ -13,9 +13,9 @@ import os
 import re
 import sys
 from contextlib import suppress
-from typing import NamedTuple
 
 from sot_tui.base.process_proof import UNREADABLE_FIELD
+from sot_tui.base.records import Record
 lazy from sot_tui.comm.home import CommHome
 
 FRESH_READ_TYPES = frozenset({"ext2", "ext3", "ext4", "xfs", "btrfs", "zfs", "f2fs", "tmpfs"})
@@ -39,7 +39,7 @@ _ESCAPE = re.compile(rb"\\([0-7]{3})")
 r"""An octal escape in the mount table, such as `\040` for a space."""
 
 
-class Mount(NamedTuple):
+class Mount(Record):
     """One line of `/proc/self/mountinfo`, with its escapes decoded."""
 
     id: str
@@ -125,7 +125,7 @@ def find_mount_for_path_cached(home: CommHome, path: str) -> Mount | None:
         return None
 
 
-class _CachedMount(NamedTuple):
+class _CachedMount(Record):
     table: bytes
     folder_id: tuple[int, int]
     mount: Mount | None
@@ -155,7 +155,7 @@ def mount_guarantees_fresh_reads(mount: Mount) -> bool:
     return mount.fs_type in FRESH_READ_TYPES or (mount.fs_type in NFS_TYPES and "nocto" not in mount.options)
 
 
-class InboxLockManagerRecord(NamedTuple):
+class InboxLockManagerRecord(Record):
     """The contents of the `inbox-lock-manager` file, which names the file locking system that protects the inboxes."""
 
     manager: str
@@ -208,7 +208,7 @@ def get_lock_manager_if_may_write_inbox(home: CommHome, *, daemon: bool = False)
     return own_manager if record.manager == own_manager else None
 
 
-class LockManagerCheckResult(NamedTuple):
+class LockManagerCheckResult(Record):
     """The result of a daemon's startup check of the `inbox-lock-manager` file."""
 
     manager: str

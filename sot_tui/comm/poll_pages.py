@@ -5,7 +5,8 @@ read only after its last part.
 """
 
 from collections.abc import Sequence
-from typing import NamedTuple
+
+from sot_tui.base.records import Record
 
 PAGE_BYTES = 8_000
 """The lowest limit is Codex's, for a model that it does not know: 10,000 bytes of UTF-8.
@@ -19,7 +20,7 @@ _CONTINUED = b"[sot-comm] The long message continues: "
 """Goes on the same line as the text, so that a split cannot make part of a message look like another's header."""
 
 
-class PollOutputPage(NamedTuple):
+class PollOutputPage(Record):
     """The page of messages that one run of `sot-tui poll` prints."""
 
     text: bytes

@@ -8,10 +8,10 @@ lock and marks nothing as read. A file that cannot be read raises UnreadableErro
 
 import re
 from collections.abc import Iterator, Sequence
-from typing import NamedTuple
 
 from sot_tui.base.clock import parse_timestamp
 from sot_tui.base.errors import UnreadableError
+from sot_tui.base.records import Record
 from sot_tui.comm import frames, inbox, inbox_pages, names
 lazy from sot_tui.comm.home import CommHome
 
@@ -32,7 +32,7 @@ _QUESTION_REMINDER = "\n(You asked: "
 _SEARCH_BYTES = 1 << 22
 
 
-class AgentToAgentQuestion(NamedTuple):
+class AgentToAgentQuestion(Record):
     """A question that the address `asker` sent to another agent, found in the inbox of the address `to`."""
 
     id: str
@@ -73,7 +73,7 @@ class AgentToAgentQuestion(NamedTuple):
         return numbered.get(text.strip(), QuestionReply(ANSWER, text))
 
 
-class QuestionReply(NamedTuple):
+class QuestionReply(Record):
     """A reply to a question that one agent asked another.
 
     It is either an answer, or a notice that the asked agent ended its turn without answering.
@@ -139,7 +139,7 @@ def read_questions(home: CommHome, handle: str, *, recent: bool = False) -> dict
     for entry in _search_inbox_newest_first(home, handle, b'"[question ', recent=recent):
         question = parse_question(entry.line, handle)
         if question:
-            by_id[question.id] = question._replace(line=entry.number, read=entry.read)
+            by_id[question.id] = question.replace(line=entry.number, read=entry.read)
     return dict(reversed(by_id.items()))
 
 

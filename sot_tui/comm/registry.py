@@ -9,11 +9,12 @@ truncates or repairs a registry, and no other module replaces one.
 import os
 from collections.abc import Callable, Mapping
 from contextlib import suppress
-from typing import Any, NamedTuple
+from typing import Any
 
 from sot_tui.base.clock import format_timestamp, is_last_seen_recent, read_env_seconds
 from sot_tui.base.disk import create_temp_file
 from sot_tui.base.race_points import notify_test_of_race_point
+from sot_tui.base.records import Record
 from sot_tui.comm.registry_json import (
     Registry as Registry,
     RegistryEntries as RegistryEntries,
@@ -41,7 +42,7 @@ NOT_WRITTEN = "FAILED: the registry could not be read or updated, so nothing was
 """The message for a failure to read the registry or to write its temp file (WRI-03)."""
 
 
-class RegistryReadFailed(NamedTuple):
+class RegistryReadFailed(Record):
     """The registry could not be read. This does not mean that it is empty."""
 
     missing: bool
@@ -52,14 +53,14 @@ class RegistryReadFailed(NamedTuple):
     """The system error, or 0 if the file was read but is not a valid registry."""
 
 
-class RegistryWriteSucceeded(NamedTuple):
+class RegistryWriteSucceeded(Record):
     """The registry update is on disk, or there was nothing to change."""
 
     registry: Registry
     """The registry after the update."""
 
 
-class RegistryWriteFailed(NamedTuple):
+class RegistryWriteFailed(Record):
     """The registry update failed and nothing was written."""
 
     message: str

@@ -10,9 +10,10 @@ import re
 from collections.abc import Iterator, Mapping, MutableMapping
 from json import JSONDecoder
 from json.encoder import encode_basestring
-from typing import Any, NamedTuple, NoReturn
+from typing import Any, NoReturn
 
 from sot_tui.base.jsonline import MAX_DEPTH, exceeds_nesting_depth
+from sot_tui.base.records import Record
 
 _MAX_INTEGER_DIGITS = 4300
 """The longest integer that Python parses. jq and others have no limit."""
@@ -101,7 +102,7 @@ class RegistryEntries(MutableMapping[str, Any]):
         return members
 
 
-class Registry(NamedTuple):
+class Registry(Record):
     """A parsed registry. `registry.update_registry` writes back any changes made to `document`."""
 
     document: dict[str, Any]
@@ -132,7 +133,7 @@ class Registry(NamedTuple):
         return value if isinstance(value, dict) else None
 
 
-class _RegistryJsonParts(NamedTuple):
+class _RegistryJsonParts(Record):
     """A registry's bytes, split into the source text of each top-level value and each entry. Never modified."""
 
     data: bytes

@@ -14,11 +14,11 @@ import os
 from _thread import allocate_lock, get_ident
 from contextlib import suppress
 from enum import Enum
-from typing import NamedTuple
 
 from sot_tui.base.clock import read_env_seconds
 from sot_tui.base.process_proof import ProcessLiveness, ProcessRecord, check_process_liveness, is_current_process
 from sot_tui.base.race_points import notify_test_of_race_point
+from sot_tui.base.records import Record
 from sot_tui.comm.lock_files import (
     LockFileContent,
     LockFileState,
@@ -75,7 +75,7 @@ MAX_MARKER_RETRIES = 3
 """How many times a reclaim retries a marker that was removed between the link and the read."""
 
 
-class HeldRegistryLock(NamedTuple):
+class HeldRegistryLock(Record):
     """An acquired registry lock. Other threads of this process are locked out too, until `release_registry_lock`."""
 
     record: ProcessRecord
@@ -84,7 +84,7 @@ class HeldRegistryLock(NamedTuple):
     """The lock file's device, inode and mtime, by which `release` recognizes it. None if stat failed."""
 
 
-class LockNotAcquired(NamedTuple):
+class LockNotAcquired(Record):
     """The registry lock could not be acquired."""
 
     message: str
@@ -93,7 +93,7 @@ class LockNotAcquired(NamedTuple):
     """The holder when the lock was last read."""
 
 
-class StaleLockCleared(NamedTuple):
+class StaleLockCleared(Record):
     """A dead holder's registry lock was removed."""
 
     message: str
@@ -101,20 +101,20 @@ class StaleLockCleared(NamedTuple):
     """Whether another process removed it first."""
 
 
-class LockAlreadyFree(NamedTuple):
+class LockAlreadyFree(Record):
     """There was no registry lock to clear."""
 
     message: str
 
 
-class RegistryLockNotCleared(NamedTuple):
+class RegistryLockNotCleared(Record):
     """The result when the registry lock was left in place: its holder may be alive, or the removal failed."""
 
     message: str
     """The reason and the recovery advice."""
 
 
-class _StaleLockRemoved(NamedTuple):
+class _StaleLockRemoved(Record):
     """The result of successfully removing a dead process's registry lock."""
 
     holder: ProcessRecord
@@ -401,7 +401,7 @@ class _RegistryLockAcquirer:
         return LockNotAcquired(format_lock_failure(home, blocked, age), blocked.holder)
 
 
-class _OwnedReclaimMarkerChain(NamedTuple):
+class _OwnedReclaimMarkerChain(Record):
     """Proof that this process has won the right to remove a dead process's registry lock.
 
     That right is claimed by creating a marker file. If the claimant dies too, the next one adds a marker, forming a

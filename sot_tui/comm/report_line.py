@@ -5,8 +5,8 @@ for something else.
 """
 
 import re
-from typing import NamedTuple
 
+from sot_tui.base.records import Record
 from sot_tui.base.text import MAX_LINE_CHARS
 from sot_tui.comm.facts import StatusSubcommand
 
@@ -20,7 +20,7 @@ _LINE = (
 _LONE_SURROGATE = "[\ud800-\udfff]"
 
 
-class TurnReport(NamedTuple):
+class TurnReport(Record):
     verb: StatusSubcommand
     text: str | None
     """The headline, the question or what is awaited. None if nothing follows the keyword."""

@@ -10,6 +10,8 @@ from enum import Enum
 from operator import itemgetter
 from typing import NamedTuple
 
+from sot_tui.base.records import Record
+
 CLOCK_SKEW_SECS = 86400.0
 """A time further in the future is ignored. It would put all of its sender's later messages at their thread's end."""
 BROADCAST_WINDOW_SECS = 60.0
@@ -27,7 +29,7 @@ class ThreadKind(Enum):
     """The lines of one inbox that name no sender."""
 
 
-class ThreadId(NamedTuple):
+class ThreadId(Record):
     kind: ThreadKind
     parties: tuple[str, ...]
     """Their addresses, sorted. They are untrusted text."""

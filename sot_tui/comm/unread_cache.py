@@ -5,8 +5,7 @@ three things are unchanged: the file's identity, the stored cursor, and the last
 in memory only. On a miss, everything is counted again.
 """
 
-from typing import NamedTuple
-
+from sot_tui.base.records import Record
 lazy from sot_tui.comm.home import CommHome
 
 TAIL_BYTES = 1 << 16
@@ -14,7 +13,7 @@ TAIL_BYTES = 1 << 16
 _MAX_ENTRIES = 4096
 
 
-class CachedUnreadCount(NamedTuple):
+class CachedUnreadCount(Record):
     """The cached result of counting the unread messages in the first `end` bytes of an inbox.
 
     `total`, `unread`, `oldest` and `newest` mean the same as in `inbox.UnreadCount`.

@@ -5,15 +5,18 @@ Commands are declared in `engine/command_types/`. Each handler is defined in the
 """
 
 from collections.abc import Awaitable, Callable
-from typing import Any, NamedTuple
+from typing import Any
+
+from msgspec.structs import astuple
 
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.records import Record
 from sot_tui.engine import event_log
 from sot_tui.engine.client import IN_PROCESS, Command, CommandOrigin, EventTopic
 lazy from sot_tui.engine.core import EngineCore
 
 
-class CommandHandler(NamedTuple):
+class CommandHandler(Record):
     """A command's handler function, its log topic, and whether to reread the registry and inboxes after it."""
 
     run: Callable[[CommandContext, Any], Awaitable[Any]]
@@ -80,5 +83,5 @@ class CommandContext:
                 self.core.rescan_requested.set()
         # Refusals and failures are logged too.
         for line in event_log.describe_command_result(command, result, handler.log, self.origin):
-            self.core.log_event(*line)
+            self.core.log_event(*astuple(line))
         return result

@@ -10,9 +10,10 @@ from contextlib import AsyncExitStack, contextmanager
 from functools import cached_property
 from inspect import iscoroutinefunction
 from threading import get_ident
-from typing import Any, NamedTuple, cast
+from typing import Any, cast
 
 from sot_tui.base.config import SettingsFile
+from sot_tui.base.records import Record
 from sot_tui.comm import registry_lock
 from sot_tui.engine import event_log
 from sot_tui.engine.client import EventTopic
@@ -52,7 +53,7 @@ _EXECUTORS = (
 )
 
 
-class EngineOptions(NamedTuple):
+class EngineOptions(Record):
     """How an engine was started."""
 
     socket_path: str = ""

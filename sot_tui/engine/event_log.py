@@ -7,11 +7,12 @@ are plain text, never markup.
 
 from collections import deque
 from collections.abc import Iterable, Mapping
-from typing import Any, NamedTuple
+from typing import Any
 
 from sot_tui.base import log_file, paths
 from sot_tui.base.clock import format_age, format_timestamp
 from sot_tui.base.errors import UnreadableError
+from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
 from sot_tui.engine.client import (
     BroadcastResult,
@@ -55,7 +56,7 @@ REFILL_SECS = 600.0
 """`BURST` refusals are logged in a row, and after that one every `REFILL_SECS`."""
 
 
-class EventLogLineContent(NamedTuple):
+class EventLogLineContent(Record):
     """The content of an event log line, before the log gives it a number and timestamp."""
 
     topic: EventTopic

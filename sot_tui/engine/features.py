@@ -5,14 +5,14 @@ Services start in no particular order, so each waits for what it needs.
 """
 
 from collections.abc import Awaitable, Callable
-from typing import NamedTuple
 
+from sot_tui.base.records import Record
 lazy from sot_tui.engine.core import EngineCore
 
 type RunService = Callable[[EngineCore, Callable[[], None]], Awaitable[None]]
 
 
-class ServiceSpec(NamedTuple):
+class ServiceSpec(Record):
     run: RunService
     writes: bool
     only_if: Callable[[EngineCore], bool]

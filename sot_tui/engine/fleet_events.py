@@ -118,44 +118,44 @@ def apply_event_to_fleet(fleet: Fleet, event: FleetEvent) -> Fleet:
     """
     match event:
         case FleetFieldsUpdated(fields):
-            after = fleet._replace(**{name: _freeze_mapping(value) for name, value in fields.items()})
+            after = fleet.replace(**{name: _freeze_mapping(value) for name, value in fields.items()})
         case RegistryLoaded():
             after = _apply_registry_loaded_event(fleet, event)
         case RegistryLoadFailed(missing, reason, no_home):
-            state = fleet.registry._replace(
+            state = fleet.registry.replace(
                 status=RegistryReadStatus.UNREADABLE, missing=missing, error=reason, no_home=no_home
             )
-            after = fleet._replace(registry=state)
+            after = fleet.replace(registry=state)
         case UnreadCountsUpdated(mail):
             after = _apply_mail_counts(fleet, mail)
         case RegistryLockInspected(seen, mono, cleared):
-            after = fleet._replace(
+            after = fleet.replace(
                 lock=update_lock_state_from_inspection(fleet.lock, seen, mono),
                 last_lock_removal=cleared or fleet.last_lock_removal,
             )
         case ServiceFailed(service, message, at):
             after = _apply_service_failure(fleet, service, message, at)
         case ServiceRecovered(service):
-            after = fleet._replace(
+            after = fleet.replace(
                 service_failures=tuple(failure for failure in fleet.service_failures if failure.service != service)
             )
         case EngineRoleDecided(role, reason):
-            after = fleet._replace(role=role, read_only_reason=reason)
+            after = fleet.replace(role=role, read_only_reason=reason)
         case LogOnlyEvent():
             return fleet
         case _:
             assert_never(event)
     if _strip_fields_changing_every_poll(fleet) == _strip_fields_changing_every_poll(after):
         return after
-    return after._replace(revision=fleet.revision + 1)
+    return after.replace(revision=fleet.revision + 1)
 
 
 def _strip_fields_changing_every_poll(fleet: Fleet) -> tuple[Fleet, bool]:
     """Blank out the fields that change with every poll, so that they alone do not cause a repaint."""
     # A lock that was seen only once is probably a write in progress.
     lock = _FREE if fleet.lock.inspection_count == 1 else fleet.lock
-    untimed_lock = lock._replace(age_s=0.0, inspection_count=0, first_mono=0.0, inspected_at=0.0)
-    return fleet._replace(registry=fleet.registry._replace(read_at=None), lock=untimed_lock), lock.is_stuck
+    untimed_lock = lock.replace(age_s=0.0, inspection_count=0, first_mono=0.0, inspected_at=0.0)
+    return fleet.replace(registry=fleet.registry.replace(read_at=None), lock=untimed_lock), lock.is_stuck
 
 
 _FREE = RegistryLockState(RegistryLockPhase.FREE)
@@ -168,10 +168,10 @@ def _freeze_mapping(value: Any) -> Any:
 def _apply_registry_loaded_event(fleet: Fleet, event: RegistryLoaded) -> Fleet:
     state = RegistryReadResult(RegistryReadStatus.PRESENT, event.at, version=event.version)
     if event.agents == fleet.registry_entries:
-        return fleet._replace(registry=state)
+        return fleet.replace(registry=state)
     agents = MappingProxyType({handle: event.agents[handle] for handle in sorted(event.agents)})
     mail = MappingProxyType({handle: mail for handle, mail in fleet.mail.items() if handle in agents})
-    return fleet._replace(registry_entries=agents, mail=mail, registry=state)
+    return fleet.replace(registry_entries=agents, mail=mail, registry=state)
 
 
 def _apply_mail_counts(fleet: Fleet, counts: Mapping[str, InboxSummary]) -> Fleet:
@@ -182,13 +182,13 @@ def _apply_mail_counts(fleet: Fleet, counts: Mapping[str, InboxSummary]) -> Flee
         old = fleet.get_mail(handle)
         # A failed count is not 0: the last good numbers stay, and `count_status` marks them as stale.
         succeeded = new.count_status is MailCountStatus.COUNTED
-        kept = new._replace(unread=old.unread, oldest=old.oldest, total=old.total, not_news=old.not_news)
-        mail[handle] = new if succeeded else kept._replace(asked=old.asked, newest_at=old.newest_at)
-    return fleet._replace(mail=MappingProxyType(mail))
+        kept = new.replace(unread=old.unread, oldest=old.oldest, total=old.total, not_news=old.not_news)
+        mail[handle] = new if succeeded else kept.replace(asked=old.asked, newest_at=old.newest_at)
+    return fleet.replace(mail=MappingProxyType(mail))
 
 
 def _apply_service_failure(fleet: Fleet, service: str, message: str, at: float) -> Fleet:
     # A service that fails again keeps the time of its first failure.
     since = next((failure.since for failure in fleet.service_failures if failure.service == service), at)
     others = (failure for failure in fleet.service_failures if failure.service != service)
-    return fleet._replace(service_failures=(*others, ServiceFailure(service, message, since)))
+    return fleet.replace(service_failures=(*others, ServiceFailure(service, message, since)))

@@ -11,6 +11,8 @@ from functools import partial
 from typing import Self
 lazy from types import TracebackType
 
+from msgspec.structs import astuple
+
 from sot_tui.base import about, config, paths, start_lock
 from sot_tui.base.errors import SotError
 from sot_tui.client.links import LinkStatus
@@ -172,9 +174,9 @@ class Engine:
             user_home=paths.home_folder(environ),
             address_host=names.get_case_preserved_host_name(environ, home.procs),
         )
-        initial = initial._replace(role=EngineRole.VIEWER, read_only_reason="the engine has not begun yet")
+        initial = initial.replace(role=EngineRole.VIEWER, read_only_reason="the engine has not begun yet")
         if last is not None:
-            initial = initial._replace(**{name: getattr(last, name) for name in _INHERITED_FIELDS})
+            initial = initial.replace(**{name: getattr(last, name) for name in _INHERITED_FIELDS})
         options = EngineOptions(self._hosting.path, window, reads_git, tick_s, stamp_s)
         core = self.core = EngineCore(home, environ, initial, options)
         core.update_fleet(doubt_secs=self.config.get_seconds("doubt_secs"))
@@ -268,7 +270,7 @@ class Engine:
     def log_refused_caller(self, action: str, origin: CommandOrigin, reason: str) -> None:
         """Log that a caller was refused. `action` is a command name, or describes what the caller tried."""
         if line := self._refusals.build_refusal_log_line(action, origin, reason, self._home.clock.monotonic()):
-            self.core.log_event(*line)
+            self.core.log_event(*astuple(line))
 
     async def open_viewer(self, row: str) -> TerminalViewer | TerminalUnavailable:
         """Open a live view of a terminal. It connects to the terminal's process, bypassing the engine."""

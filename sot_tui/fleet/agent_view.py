@@ -2,13 +2,13 @@
 
 import os
 from functools import cached_property
-from typing import NamedTuple
 
 from sot_tui.agents import catalog
 from sot_tui.agents.report import ASKED, BLOCKED, DONE, IDLE, NO_REPORT, REPORT, SETTING_UP, StatusReport
 from sot_tui.agents.sessions.seen_turns import has_only_read_mail
 from sot_tui.agents.sessions.session import BY_SERVER, Session
 from sot_tui.base.clock import is_last_seen_recent
+from sot_tui.base.records import Record
 from sot_tui.fleet import agent_keys, async_questions
 from sot_tui.fleet.evidence import (
     NO_ENTRY,
@@ -40,11 +40,17 @@ lazy from sot_tui.git.pulls.values import PullRequestStatus
 OWN_TIMER_SECS = 240.0
 """How long after a limit's reset we rely on the agent's own timer. Claude Code's takes about 90 s."""
 
+type _CachedStatus = tuple[float, float, DerivedAgentState]
+"""Valid from, valid until, and the state."""
+
 _NO_ROW = RowSnapshot(id="", slug="", label="", root="", agent="", phase="")
 
 
-class _AgentParts(NamedTuple):
-    """The fields of `AgentView`. They are a class of their own because a named tuple cannot hold its caches."""
+class AgentView(Record, dict=True):
+    """An agent's registry entry, terminal and session, any of which may be missing, and what belongs to them.
+
+    It is an immutable snapshot. After an `await`, get the current one from the roster.
+    """
 
     id: str
     """Unique on its machine. It stays the same when the agent gains or loses an address in one of our terminals."""
@@ -89,18 +95,6 @@ class _AgentParts(NamedTuple):
     """The review that the agent has asked for, until it has been told the outcome."""
     asked_peers: tuple[tuple[PeerQuestion, float], ...] = ()
     """Its open questions to agents that have not ended, each with the time at which that one's heartbeat expires."""
-
-
-class AgentView(_AgentParts):
-    """An agent's registry entry, terminal and session, any of which may be missing, and what belongs to them.
-
-    It is an immutable snapshot. After an `await`, get the current one from the roster.
-    """
-
-    # Both threads fill these caches, so each is set in one assignment.
-    _evidence: AgentStateInputs | None = None
-    _status: tuple[float, float, DerivedAgentState] | None = None
-    """The cached state, as (valid from, valid until, state)."""
 
     def __hash__(self) -> int:
         return hash(self.id)
@@ -289,7 +283,7 @@ class AgentView(_AgentParts):
 
     def status(self, now: float) -> DerivedAgentState:
         """Return its state, with a summary and the source. It is derived again only after a deadline."""
-        cached = self._status
+        cached: _CachedStatus | None = vars(self).get("cached_status")
         if cached and cached[0] <= now < cached[1]:
             return cached[2]
         moment = Moment(now)
@@ -298,12 +292,12 @@ class AgentView(_AgentParts):
             if self.planned_task
             else derive_agent_state(self.evidence, moment)
         )
-        self._status = (moment.since, moment.until, status)
+        vars(self)["cached_status"] = (moment.since, moment.until, status)  # one assignment, since both threads fill it
         return status
 
     def status_expires_at(self, now: float) -> float:
         """Return the next time at which its state may change without any news."""
-        cached = self._status
+        cached: _CachedStatus | None = vars(self).get("cached_status")
         return cached[1] if cached and cached[0] <= now else now
 
     def continues_by_itself(self, now: float) -> bool:
@@ -324,12 +318,10 @@ class AgentView(_AgentParts):
         is_unrecorded = self.entry.state in {None, State.IDLE} or self.evidence.is_entry_outdated
         return self.entry.is_done or (is_unrecorded and self.status(now).reported is State.DONE)
 
-    @property
+    @cached_property
     def evidence(self) -> AgentStateInputs:
         """What each source says about its state."""
-        if self._evidence is None:
-            self._evidence = _collect_evidence(self)
-        return self._evidence
+        return _collect_evidence(self)
 
 
 def _collect_evidence(agent: AgentView) -> AgentStateInputs:
@@ -342,14 +334,14 @@ def _collect_evidence(agent: AgentView) -> AgentStateInputs:
         request = agent.requests[0]  # it has the text, and is the only evidence if a hook hides the dialog
         session_report = StatusReport(BLOCKED, request.title, ASKED, request.since, request.kind)
         if session.report.is_blocked:
-            session_report = session_report._replace(source=session.report.source, since=session.report.since)
+            session_report = session_report.replace(source=session.report.source, since=session.report.since)
         is_hidden = request.asker or catalog.get_agent_definition(session.agent).hook_hides_dialog
         if is_hidden and not report.is_blocked:
             report = NO_REPORT  # the terminal cannot know of this request, so its report must not win
     if report.state == DONE and not session.unseen and has_only_read_mail(session):
-        report = report._replace(state=IDLE)
+        report = report.replace(state=IDLE)
     if agent.row and session.unseen and _can_report_finished_turns(row, session):
-        session = session._replace(unseen=False)  # the terminal knows whether it was viewed
+        session = session.replace(unseen=False)  # the terminal knows whether it was viewed
     return AgentStateInputs(  # by position, which is several times faster
         agent.entry,
         agent.link,

@@ -11,8 +11,6 @@ When sources disagree, status reports that the agent sends to its terminal win, 
 its screen. No I/O: the current time is an argument.
 """
 
-from typing import NamedTuple
-
 from sot_tui.agents import catalog, limit_messages
 from sot_tui.agents.report import (
     BLOCKED,
@@ -37,6 +35,7 @@ from sot_tui.agents.sessions.usage import NO_USAGE, SessionUsage
 from sot_tui.agents.talk.poll_command import may_need_no_question
 from sot_tui.agents.transcripts.summaries import endings
 from sot_tui.base.clock import CLOCK_SLACK_SECS, is_last_seen_recent, parse_timestamp
+from sot_tui.base.records import Record
 from sot_tui.comm.report_line import find_report
 from sot_tui.fleet.planned.conditions import DAY_SECS
 from sot_tui.fleet.values.registry import RegistryEntry
@@ -84,7 +83,7 @@ _DIALOG_SUMMARIES = {"permission": "asks for a permission", "question": "asks a 
 _RETRY_SUMMARIES = {NO_NETWORK: "Waiting for the network", RETRYING: "Retrying a failed request"}
 
 
-class AwaitedAnswer(NamedTuple):
+class AwaitedAnswer(Record):
     """An answer from another agent that will give this one its next turn."""
 
     summary: str
@@ -93,7 +92,7 @@ class AwaitedAnswer(NamedTuple):
     """When it stops counting, for example because the other agent's last heartbeat expires."""
 
 
-class AgentStateInputs(NamedTuple):
+class AgentStateInputs(Record):
     """All inputs from which one agent's state is derived."""
 
     entry: RegistryEntry = NO_ENTRY
@@ -167,7 +166,7 @@ class AgentStateInputs(NamedTuple):
         return self.session_report if self.session_report.state else self.screen
 
 
-class DerivedAgentState(NamedTuple):
+class DerivedAgentState(Record):
     """An agent's state (such as working or done), with a summary and the source that it was derived from."""
 
     state: State
@@ -267,19 +266,19 @@ def derive_agent_state(evidence: AgentStateInputs, moment: Moment) -> DerivedAge
     """Work out an agent's state (working, done, stopped by a usage limit, ...) from all that is known about it."""
     verdict = _derive_reported_state(evidence, moment)
     if _is_starting(evidence, moment):
-        verdict = verdict._replace(is_starting=True)
+        verdict = verdict.replace(is_starting=True)
         if verdict.source == NONE:
-            verdict = verdict._replace(summary=STARTING, since=None)
+            verdict = verdict.replace(summary=STARTING, since=None)
     elif _lacks_heartbeat(evidence, moment):
-        verdict = verdict._replace(is_offline=True)
+        verdict = verdict.replace(is_offline=True)
     if verdict.state is State.WORKING:
         # An entry without a readable time counts as infinitely old.
         written_at = verdict.since or -_NEVER
         is_old = verdict.source == REGISTRY and moment.has_reached(written_at + evidence.doubt_secs)
         if is_old or verdict.unsure:
-            verdict = verdict._replace(is_doubted=True)
+            verdict = verdict.replace(is_doubted=True)
     mask = _find_masking_state(evidence, verdict)
-    return verdict if mask is None else verdict._replace(state=mask, masked=verdict.state)
+    return verdict if mask is None else verdict.replace(state=mask, masked=verdict.state)
 
 
 def derive_task_state(task: PlannedTask, moment: Moment) -> DerivedAgentState:
@@ -394,7 +393,7 @@ def _derive_state_of_turn(evidence: AgentStateInputs, moment: Moment) -> Derived
         verdict = DerivedAgentState(State.ERROR, session_report.summary, session_report.source, session_report.since)
     if not _is_caused_by_usage_limit(evidence, verdict):
         return verdict
-    return verdict._replace(state=State.LIMITED, until=_find_usage_limit_reset(evidence, verdict), fact="")
+    return verdict.replace(state=State.LIMITED, until=_find_usage_limit_reset(evidence, verdict), fact="")
 
 
 def _is_caused_by_usage_limit(evidence: AgentStateInputs, verdict: DerivedAgentState) -> bool:
@@ -487,7 +486,7 @@ def derive_state_ignoring_background_tasks(report: StatusReport) -> State:
 
     This decides when to notify the agent of mail, which need not wait for those tasks.
     """
-    evidence = AgentStateInputs(report=report._replace(parts=()))
+    evidence = AgentStateInputs(report=report.replace(parts=()))
     return _derive_state_ignoring_usage_limit(evidence, Moment(report.since)).state
 
 
@@ -512,13 +511,13 @@ def _with_background_commands(report: StatusReport, session_report: StatusReport
     """
     has_subagents = any(not part.command for part in session_report.parts)
     if (session_report.source == SERVER or has_subagents) and not report.parts:
-        return report._replace(parts=session_report.parts)
+        return report.replace(parts=session_report.parts)
     ports = [part.port for part in session_report.parts if part.port]
     if not ports:
         return report
     commands = sorted((part for part in report.parts if part.command), key=lambda part: part.since)
     port_by_id = {part.id: port for part, port in zip(commands, ports, strict=False)}
-    return report._replace(parts=tuple(part._replace(port=port_by_id.get(part.id, 0)) for part in report.parts))
+    return report.replace(parts=tuple(part.replace(port=port_by_id.get(part.id, 0)) for part in report.parts))
 
 
 def _derive_blocked_state(report: StatusReport, screen: StatusReport, entry: RegistryEntry) -> DerivedAgentState:
@@ -567,7 +566,7 @@ def _with_retry(working: DerivedAgentState, screen: StatusReport, moment: Moment
     """The state stays, however long it retries. A failure would pause its prompts or queue a needless "continue"."""
     deadline = screen.since + RETRY_NEED_SECS
     stalled_at = deadline if moment.has_reached(deadline) else None
-    return working._replace(summary=_RETRY_SUMMARIES[screen.kind], agent_text="", stalled_at=stalled_at)
+    return working.replace(summary=_RETRY_SUMMARIES[screen.kind], agent_text="", stalled_at=stalled_at)
 
 
 def _derive_state_after_turn_end(evidence: AgentStateInputs, report: StatusReport) -> DerivedAgentState:
@@ -578,7 +577,7 @@ def _derive_state_after_turn_end(evidence: AgentStateInputs, report: StatusRepor
     not seen its answer.
     """
     if evidence.is_entry_outdated:
-        evidence = evidence._replace(entry=NO_ENTRY)
+        evidence = evidence.replace(entry=NO_ENTRY)
     session = evidence.session
     has_result = report.state == DONE or session.unseen
     state = State.DONE if has_result and not _have_hooks_recorded_latest_turn(evidence) else State.IDLE
@@ -592,7 +591,7 @@ def _derive_state_after_turn_end(evidence: AgentStateInputs, report: StatusRepor
     others = [part for part in report.parts if not part.port]
     still_running = f"still running: {_describe_background_tasks(others)}" if others else ""
     phrases = (verdict.summary, *servers, still_running)
-    return verdict._replace(summary=" · ".join(filter(None, phrases)))
+    return verdict.replace(summary=" · ".join(filter(None, phrases)))
 
 
 def _summarize_answer(session: Session) -> str:

@@ -5,9 +5,10 @@ The dashboard shows it during startup. Full snapshots start from it and add the 
 
 from collections.abc import Mapping
 from types import MappingProxyType
-from typing import Any, NamedTuple
+from typing import Any
 
 from sot_tui.base.errors import RefusedError, SotError
+from sot_tui.base.records import Record
 from sot_tui.client import endpoints
 from sot_tui.comm import facts, names, registry
 from sot_tui.comm.registry import Registry
@@ -35,7 +36,7 @@ _FACTS_BY_STATE = {
 }
 
 
-class ParsedRegistryAgents(NamedTuple):
+class ParsedRegistryAgents(Record):
     """The agents parsed from the registry, with each entry's raw text for detecting changes."""
 
     agents: Mapping[str, RegistryEntry] = MappingProxyType({})
@@ -103,7 +104,7 @@ def build_startup_agent_snapshot(home: CommHome, environ: Mapping[str, str], set
         return None
     # The user has not joined yet.
     others = {handle: agent for handle, agent in initial.registry_entries.items() if handle != initial.operator}
-    return initial._replace(
+    return initial.replace(
         operator="", registry_entries=MappingProxyType(others), snoozes=snoozes.read_snoozes(home, environ).by_handle
     )
 

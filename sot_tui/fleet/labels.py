@@ -12,11 +12,11 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
 from functools import lru_cache
 from itertools import chain
-from typing import NamedTuple
 
 from sot_tui.agents import catalog
 from sot_tui.agents.sessions.session import BY_SERVER
 from sot_tui.base.paths import split_worktree_path
+from sot_tui.base.records import Record
 from sot_tui.comm import names
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.identity_cache import cache_last_result
@@ -56,7 +56,7 @@ def is_before_agent(agent: AgentView, at: float) -> bool:
     return created_at is not None and 0 < at < int(created_at)  # a message's time has whole seconds
 
 
-class AgentLabel(NamedTuple):
+class AgentLabel(Record):
     """An agent's name, title, kind and location, for display. All of these strings are untrusted."""
 
     name: str
@@ -91,7 +91,7 @@ class AgentLabel(NamedTuple):
         return " ".join(filter(None, (self.kind, place, machine)))
 
 
-class Project(NamedTuple):
+class Project(Record):
     """A project on one machine. Its worktrees belong to it."""
 
     name: str

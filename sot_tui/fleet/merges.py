@@ -2,10 +2,10 @@
 
 from collections.abc import Iterable, Mapping
 from enum import Enum
-from typing import NamedTuple
 
 from sot_tui.agents.sessions.turn_mark import TurnMark
 from sot_tui.base.json_values import json_keys, none_as_zero
+from sot_tui.base.records import Record
 from sot_tui.git.checks.check import WorkCheck
 
 UNDOING = "Undoing"
@@ -26,7 +26,7 @@ class MergeState(Enum):
 
 
 @json_keys(agent_id="agent")
-class MergeQueueEntry(NamedTuple):
+class MergeQueueEntry(Record):
     """One entry of the merge queue. Its names and text are untrusted."""
 
     id: str
@@ -80,7 +80,7 @@ class MergeQueueEntry(NamedTuple):
 
 @json_keys(started_at="started")
 @none_as_zero("started_at")
-class MergedTask(NamedTuple):
+class MergedTask(Record):
     """A checked agent that was removed after its work was merged. Its text is untrusted."""
 
     name: str

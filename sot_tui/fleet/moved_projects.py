@@ -2,14 +2,14 @@
 
 import os
 from collections.abc import Mapping
-from typing import NamedTuple
 
 from sot_tui.base import paths
 from sot_tui.base.program import shell_quote
+from sot_tui.base.records import Record
 from sot_tui.git.outcomes.known_repositories import find_former_location
 
 
-class ProjectMove(NamedTuple):
+class ProjectMove(Record):
     """A move that sot-tui has not been told of."""
 
     sentence: str

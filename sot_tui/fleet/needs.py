@@ -92,7 +92,7 @@ def list_items_needing_user(
                 options=(),
             )
             if is_answered_by_prompt(need, now):
-                plain = plain._replace(channel=PROMPT, free_text_meaning=OWN_WORDS)
+                plain = plain.replace(channel=PROMPT, free_text_meaning=OWN_WORDS)
             requests = [dialog or plain]
         if agent:
             requests += agent.open_questions
@@ -134,7 +134,7 @@ def _merge_dialog_into_matching_request(
         key=lambda request: len(get_request_command_or_file(request.command, request.paths)),
         default=requests[0],
     )
-    return [dialog._replace(asker=same.asker), *(request for request in requests if request is not same)]
+    return [dialog.replace(asker=same.asker), *(request for request in requests if request is not same)]
 
 
 def _serialize_pending_request(

@@ -39,12 +39,12 @@ def complete_user_summary(
         unread_needs = needs & {item.line for item in asked if not item.read and item.line <= mail.total}
         ahead = opened_mail.find_read_ahead(home, operator, marks if mail.unread else (), unread_needs)
     except UnreadableError as error:
-        return mail._replace(count_status=MailCountStatus.FAULT, error=mail.error or error.message)
+        return mail.replace(count_status=MailCountStatus.FAULT, error=mail.error or error.message)
     unread_not_news = ahead.lines | unread_needs
     # `oldest` stays the protocol's oldest unread message, which `--json` prints.
     if unread_not_news and not mail.waiting:
-        mail = mail._replace(waiting_since=ahead.oldest_left)
-    return mail._replace(
+        mail = mail.replace(waiting_since=ahead.oldest_left)
+    return mail.replace(
         questions=tuple(convert_mailed_question_to_request(item) for item in asked if item.id not in answered),
         not_news=len(unread_not_news) + len(needs & polled),
     )

@@ -12,6 +12,7 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from sot_tui.base.errors import UnreadableError
+from sot_tui.base.records import Record
 from sot_tui.comm import cursor, frames, inbox, names
 lazy from sot_tui.comm.home import CommHome
 
@@ -33,7 +34,7 @@ class OpenedMark(NamedTuple):
         return f"{self.inbox} {self.line} {self.checksum}\n"
 
 
-class ReadAhead(NamedTuple):
+class ReadAhead(Record):
     """What the user has read beyond their cursor."""
 
     lines: frozenset[int] = frozenset()

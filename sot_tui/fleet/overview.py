@@ -12,6 +12,7 @@ from enum import IntEnum
 from operator import attrgetter
 from typing import NamedTuple
 
+from sot_tui.base.records import Record
 from sot_tui.fleet import labels
 from sot_tui.fleet.checks.current import get_current_check, has_ended_with_question
 from sot_tui.fleet.identity_cache import cache_last_result
@@ -127,7 +128,7 @@ _UNSORTED = SortKey(AgentListSection.QUIET, 0, 0.0, "", "")
 """The sort key of an entry that is still being built. The real one is computed from the entry's other fields."""
 
 
-class AgentListEntry(NamedTuple):
+class AgentListEntry(Record):
     """One line of the agent list: an agent or planned task, with all that is needed to sort and draw it."""
 
     agent: AgentView
@@ -295,7 +296,7 @@ def quote_title(title: str) -> str:
     return f"“{title}”"
 
 
-class AgentListSnapshot(NamedTuple):
+class AgentListSnapshot(Record):
     """The dashboard's agent list: its entries in display order, and how many of them need the user."""
 
     entries: Mapping[str, AgentListEntry]
@@ -371,7 +372,7 @@ def build_agent_list_entry(
         task_status=task,
     )
     needed_since = need.since if need and need.since else 0.0
-    return entry._replace(sort_key=_build_sort_key(fleet, entry, name, needed_since, now))
+    return entry.replace(sort_key=_build_sort_key(fleet, entry, name, needed_since, now))
 
 
 def _build_sort_key(fleet: Fleet, entry: AgentListEntry, name: str, needed_since: float, now: float) -> SortKey:
@@ -483,7 +484,7 @@ def _with_marked_acceptance(fleet: Fleet, agent: AgentView, mark: AgentAnnotatio
     git = fleet.git.get(agent.work_folder)
     version = mark.accepted if git and git.has_work_version(mark.accepted) else ""
     always = float("inf")  # a mark has no time
-    return agent._replace(decision=Decision(mark.accepted, decided_at=always, version=version, read_at=always))
+    return agent.replace(decision=Decision(mark.accepted, decided_at=always, version=version, read_at=always))
 
 
 def _has_result(task: TaskStatus | None, state: State, check: WorkCheck | None) -> bool:
@@ -549,7 +550,7 @@ def combine_agent_lists(
             if since:  # 0 means that the time plays no part in the order
                 since += clock_offset
             sort_key = entry.sort_key._replace(since=since, identity=entry.identity)
-            entries[entry.identity] = entry._replace(sort_key=sort_key)
+            entries[entry.identity] = entry.replace(sort_key=sort_key)
     ordered = sorted(entries.values(), key=lambda entry: entry.sort_key)
     return AgentListSnapshot({entry.identity: entry for entry in ordered}, count_agents_needing_user(ordered))
 

@@ -7,11 +7,11 @@ systems, on other machines or in other pid namespaces; the result says which of 
 
 import os
 import sys
-from typing import NamedTuple
 
 from sot_tui.base.process_backends import procfs
 from sot_tui.base.process_backends.lock_table import KernelLockEntry, parse_proc_locks
 from sot_tui.base.process_proof import UNREADABLE_FIELD
+from sot_tui.base.records import Record
 from sot_tui.comm.mounts import FRESH_READ_TYPES, NETWORK_TYPES, Mount, find_mount_for_path_cached
 lazy from sot_tui.comm.home import CommHome
 
@@ -22,7 +22,7 @@ FIRST_PID_NAMESPACE = "4026531836"
 _LOCK_SUFFIX = ".lock"
 
 
-class ProcessUsingInboxLock(NamedTuple):
+class ProcessUsingInboxLock(Record):
     """A process that holds or waits for an inbox lock."""
 
     pid: int
@@ -36,7 +36,7 @@ class ProcessUsingInboxLock(NamedTuple):
     """The process has exited, so a child that inherited the lock still holds it."""
 
 
-class InboxLockHolders(NamedTuple):
+class InboxLockHolders(Record):
     """The processes that hold, or wait for, the lock of one agent's inbox."""
 
     handle: str
@@ -47,7 +47,7 @@ class InboxLockHolders(NamedTuple):
     """The monotonic time at which these holders were first seen. They may have held the lock for longer."""
 
 
-class InboxLockScan(NamedTuple):
+class InboxLockScan(Record):
     """The result of one scan of the inbox locks."""
 
     held: tuple[InboxLockHolders, ...] = ()
@@ -88,10 +88,10 @@ def carry_over_lock_first_seen_times(previous: InboxLockScan, current: InboxLock
     for lock in current.held:
         earlier = previous_by_handle.get(lock.handle)
         if earlier is not None and earlier.holders == lock.holders:
-            locks.append(lock._replace(first_mono=earlier.first_mono))
+            locks.append(lock.replace(first_mono=earlier.first_mono))
         else:
             locks.append(lock)
-    return current._replace(held=tuple(locks))
+    return current.replace(held=tuple(locks))
 
 
 def describe_process(process: ProcessUsingInboxLock) -> str:

@@ -2,11 +2,12 @@
 
 from collections.abc import Mapping
 from types import MappingProxyType
-from typing import Any, NamedTuple
+from typing import Any
 
 from sot_tui.base import paths
 from sot_tui.base.json_file import JsonFile
 from sot_tui.base.json_values import decode_stored, encode_value, json_keys, none_as_zero
+from sot_tui.base.records import Record
 from sot_tui.fleet.planned.conditions import NOW, StartCondition
 from sot_tui.fleet.values.prompts import Continuation, PromptQueue, QueuedPrompt, SentPrompt
 lazy from sot_tui.comm.home import CommHome
@@ -21,7 +22,7 @@ _FILE_BYTES = 1 << 26
 
 
 @none_as_zero("attempted_at")
-class StoredPrompt(NamedTuple):
+class StoredPrompt(Record):
     """One queued prompt as stored on disk, with the state of its delivery."""
 
     id: str
@@ -47,7 +48,7 @@ class StoredPrompt(NamedTuple):
 
 
 @json_keys(pause_reason="paused", stuck_reason="stuck")
-class StoredPromptQueue(NamedTuple):
+class StoredPromptQueue(Record):
     """One agent's prompt queue, as stored on disk."""
 
     prompts: tuple[StoredPrompt, ...] = ()
@@ -73,8 +74,8 @@ class StoredPromptQueue(NamedTuple):
 
     def with_hold(self, hold: str, reason: str) -> StoredPromptQueue:
         """Pause all of its prompts, including those that were to go ahead of an earlier pause."""
-        prompts = tuple(prompt._replace(skips_pause=False) for prompt in self.prompts)
-        return self._replace(prompts=prompts, hold=hold, pause_reason=reason, awaits_typing=False)
+        prompts = tuple(prompt.replace(skips_pause=False) for prompt in self.prompts)
+        return self.replace(prompts=prompts, hold=hold, pause_reason=reason, awaits_typing=False)
 
     def to_prompt_queue(self, waiting: str = "", line: str = "") -> PromptQueue:
         """Convert to a `PromptQueue`, the read-only form that the dashboard shows.
@@ -100,7 +101,7 @@ class StoredPromptQueue(NamedTuple):
         return PromptQueue(prompts, paused, wait_reason=waiting, continuation=continuation)
 
 
-class QueueFileContents(NamedTuple):
+class QueueFileContents(Record):
     """The contents of `tui/prompts.json`."""
 
     queues: Mapping[str, StoredPromptQueue]

@@ -75,7 +75,7 @@ def _with_kept_answer(session: Session | None, check: WorkCheck) -> Session | No
     """Return the session with the task's own answer, if its last turn only replied to mail and changed no file."""
     end = check.turn_end
     if session and check.is_kept and end.answer and session.finished == check.turn_stamp:
-        return session._replace(answer=end.answer, answer_end=end.answer_end)
+        return session.replace(answer=end.answer, answer_end=end.answer_end)
     return session
 
 
@@ -127,7 +127,7 @@ class Roster:
         self.planned = [
             earlier[key]
             if is_rest_same and key in earlier
-            else self._join(key, NO_ENTRY, None)._replace(planned_task=task)
+            else self._join(key, NO_ENTRY, None).replace(planned_task=task)
             for key, task in fleet.planned_tasks.items()
             if not self._has_terminal(task)
         ]
@@ -210,7 +210,7 @@ class Roster:
             if _read_place(entry) != _read_place(agent.entry) or agent.mail.asked:  # its askers follow its heartbeat
                 return False
             if entry != agent.entry:
-                agent = agent._replace(entry=entry)
+                agent = agent.replace(entry=entry)
                 self._agents[position] = agent
                 self._by_key[agent.wire_key] = self._by_key[agent.id] = agent
         return True
@@ -294,23 +294,23 @@ class Roster:
             NO_PULL_REQUEST,
         )
         if key in self._asked_peers:
-            agent = agent._replace(asked_peers=tuple(self._asked_peers[key]))
+            agent = agent.replace(asked_peers=tuple(self._asked_peers[key]))
         if agent.id in fleet.turns:
-            agent = agent._replace(recorded_turn=fleet.turns[agent.id])
+            agent = agent.replace(recorded_turn=fleet.turns[agent.id])
         review = fleet.proposed_reviews.get(key)
         if review and review.is_from(agent.address, agent.workspace_id):
-            agent = agent._replace(proposed_review=review)
+            agent = agent.replace(proposed_review=review)
         if agent.id in fleet.checks:
             check = fleet.checks[agent.id]
-            agent = agent._replace(check=check, session=_with_kept_answer(session, check))
+            agent = agent.replace(check=check, session=_with_kept_answer(session, check))
         if row and is_terminals_agent and (started := self._find_started_task(agent.id, row)):
-            agent = agent._replace(task=started)
+            agent = agent.replace(task=started)
         if fleet.decisions and is_local and not agent.is_user and agent.task_id in fleet.decisions:
-            agent = agent._replace(decision=fleet.decisions[agent.task_id])
+            agent = agent.replace(decision=fleet.decisions[agent.task_id])
         if self._rejections_below and is_local and not agent.is_user:
-            agent = agent._replace(rejection_below=self._rejections_below.get(agent.task_id))
+            agent = agent.replace(rejection_below=self._rejections_below.get(agent.task_id))
         if fleet.pull_requests and is_local and not agent.is_user:
-            return agent._replace(pull_request=fleet.pull_requests.get(agent.work_folder, NO_PULL_REQUEST))
+            return agent.replace(pull_request=fleet.pull_requests.get(agent.work_folder, NO_PULL_REQUEST))
         return agent
 
     def _find_started_task(self, agent_id: str, row: RowSnapshot) -> StartedTask | None:

@@ -56,7 +56,7 @@ def match_sessions_to_agents(
         for row, session in _match_container_sessions(fleet, matched, unmatched, conversations, now):
             unmatched.remove(session)
             if not describe_how_program_ended(row):  # a killed container leaves its session file behind
-                matched[make_terminal_agent_id(row.id)] = session._replace(row=row.id)
+                matched[make_terminal_agent_id(row.id)] = session.replace(row=row.id)
     available = [entry for entry in rowless if entry.handle not in matched and entry.root and fleet.is_live(entry, now)]
     available = [entry for entry in available if entry.handle not in links or not links[entry.handle].gone]
     for session in sorted(unmatched, key=lambda session: session.pid):

@@ -7,12 +7,12 @@ snoozed, so no waiting agent stays hidden. An unreadable file is never overwritt
 
 from collections.abc import Mapping
 from types import MappingProxyType
-from typing import NamedTuple
 
 from sot_tui.base import paths
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.json_file import JsonFile
 from sot_tui.base.json_values import decode_stored_or_none, encode_value
+from sot_tui.base.records import Record
 from sot_tui.fleet.values.attention import AgentStateWhenSnoozed
 lazy from sot_tui.comm.home import CommHome
 
@@ -20,7 +20,7 @@ FILE_LIMIT = 1 << 22
 """The maximum file size in bytes. One snooze takes about 100."""
 
 
-class StoredSnoozes(NamedTuple):
+class StoredSnoozes(Record):
     """The agents that the user has snoozed, for one comm home."""
 
     by_handle: Mapping[str, AgentStateWhenSnoozed]

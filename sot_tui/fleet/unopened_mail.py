@@ -83,7 +83,7 @@ def with_unopened_message_count(mail: InboxSummary, messages: Sequence[UnopenedM
         for message in messages
         if mail.count_status is not MailCountStatus.COUNTED or message.line <= mail.total
     ]
-    return mail._replace(waiting=len(present), waiting_since=present[0].at if present else "")
+    return mail.replace(waiting=len(present), waiting_since=present[0].at if present else "")
 
 
 def _unopened_file(home: CommHome, own_state: str) -> JsonFile:

@@ -6,11 +6,12 @@ Each figure is shown with its age. A figure whose rate-limit window has since re
 import os
 import time
 from collections.abc import Iterator
-from typing import Any, NamedTuple
+from typing import Any
 
 from sot_tui.agents import catalog
 from sot_tui.agents.sessions.usage import WEEK, RateLimitWindow, SessionUsage
 from sot_tui.base.clock import format_age, format_timestamp
+from sot_tui.base.records import Record
 lazy from sot_tui.agents.sessions.session import Session
 lazy from sot_tui.fleet.values.fleet import Fleet
 
@@ -21,7 +22,7 @@ _HOURS_ALONE_SECS = 12 * 3600
 _WEEKDAY_SECS = 6 * 86400
 
 
-class UsagePlan(NamedTuple):
+class UsagePlan(Record):
     """A subscription plan. Agents that share a plan reach its usage limit together."""
 
     agent: str

@@ -6,11 +6,11 @@ overwritten, and unknown keys are preserved.
 
 from collections.abc import Mapping
 from types import MappingProxyType
-from typing import NamedTuple
 
 from sot_tui.base import paths
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.json_file import JsonFile, stored_as
+from sot_tui.base.records import Record
 lazy from sot_tui.comm.home import CommHome
 
 SCREEN = ":screen"
@@ -19,7 +19,7 @@ CONVERSATION = "conversation"
 """The field that records for which conversation the preferences under an address were set."""
 
 
-class AgentAnnotations(NamedTuple):
+class AgentAnnotations(Record):
     """The name, note and flags that the user has set on one agent."""
 
     name: str = ""
@@ -31,7 +31,7 @@ class AgentAnnotations(NamedTuple):
     """The version of its work that the user has accepted, until an engine has stored that."""
 
 
-class UserMarks(NamedTuple):
+class UserMarks(Record):
     """The names, notes and flags (marks) that the user has set on agents, by agent key."""
 
     by_key: Mapping[str, Mapping[str, object]] = MappingProxyType({})

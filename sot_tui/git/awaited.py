@@ -6,9 +6,9 @@ While its worktree is there, git tells. Afterwards the repository's record of th
 import os
 from collections.abc import Mapping
 from contextlib import suppress
-from typing import NamedTuple
 
 from sot_tui.base.errors import SotError, UnreadableError
+from sot_tui.base.records import Record
 from sot_tui.git import changes
 from sot_tui.git.branches import start_point
 from sot_tui.git.outcomes import judging, recording
@@ -23,7 +23,7 @@ GONE_SECS = 20.0
 """How often the base of a pushed branch is fetched, and how often a removed worktree's work is looked for."""
 
 
-class AwaitedWork(NamedTuple):
+class AwaitedWork(Record):
     """The state of the work in one worktree."""
 
     repository: str = ""

@@ -15,9 +15,9 @@ import hashlib
 import os
 import re
 import stat
-from typing import NamedTuple
 
 from sot_tui.base.errors import UnreadableError, describe_error
+from sot_tui.base.records import Record
 from sot_tui.git import git
 from sot_tui.git.branches.base_branch import read_worktree_origin
 from sot_tui.git.timed_process import GitReader
@@ -34,7 +34,7 @@ _MAX_HASHED_BYTES = 1 << 24
 """A larger file counts as changed if its time or size has."""
 
 
-class _IndexEntry(NamedTuple):
+class _IndexEntry(Record):
     path: str
     blob: str
     mtime_ns: int

@@ -9,12 +9,12 @@ import os
 import stat
 import time
 from collections.abc import Callable, Collection, Iterator
-from typing import NamedTuple
 lazy import tempfile
 
 from sot_tui.agents.sessions.linked_worktrees import find_linked_worktree
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError, UnreadableError, describe_error
+from sot_tui.base.records import Record
 from sot_tui.base.text import short_hash
 from sot_tui.git import checkout, git, tree_edits
 from sot_tui.git.branches import landed, patches, refs
@@ -44,7 +44,7 @@ def fingerprint_file(path: str) -> object:
     return Disk().fingerprint(path)
 
 
-class GitSnapshot(NamedTuple):
+class GitSnapshot(Record):
     """A snapshot of a folder's git state: its branch, its base and its changed files. None means unknown."""
 
     at: float
@@ -129,7 +129,7 @@ class GitSnapshot(NamedTuple):
             clean=self.clean,
             notes=self.notes,
             totals=None if self.files is None else sum_changed_files_and_lines(files),
-            largest_files=tuple(file._replace(blobs=("", "")) for file in largest),
+            largest_files=tuple(file.replace(blobs=("", "")) for file in largest),
             version=self.content_hash,
             work=short_hash(repr((self.tree, self.omitted))),
             contents=short_hash(repr((self.head_tree if is_committed else self.tree, self.omitted))),
@@ -148,7 +148,7 @@ def read_git_snapshot(
     snapshot = GitSnapshot(time.time())
     try:
         if last and last.tree and not last.is_outdated():
-            snapshot = last._replace(files=None, tree="")
+            snapshot = last.replace(files=None, tree="")
             reader.folder = snapshot.work_tree.top
         else:
             located = checkout.locate_checkout(folder, reader)
@@ -156,7 +156,7 @@ def read_git_snapshot(
             fingerprints = _fingerprint_files(located.git_folder, _WATCHED_GIT_FILES)
             with BackgroundGitRead(reader, *_STATUS_ARGS) as status_read:  # in a large repository it takes longest
                 work_tree = checkout.add_base_branch_and_status_notes(located, reader)
-                snapshot = snapshot._replace(
+                snapshot = snapshot.replace(
                     work_tree=work_tree,
                     notes=work_tree.notes,
                     base=work_tree.base,
@@ -164,7 +164,7 @@ def read_git_snapshot(
                 )
                 snapshot = _compare_with_base_branch(reader, snapshot)
             status = _omit_nested_worktrees(work_tree.top, status_read.get_output())
-            snapshot = snapshot._replace(clean=not status, status=status, status_secs=status_read.seconds)
+            snapshot = snapshot.replace(clean=not status, status=status, status_secs=status_read.seconds)
         with tempfile.TemporaryDirectory(prefix="sot-changes-", ignore_cleanup_errors=True) as scratch:
             redirect_git_object_writes(reader, snapshot.work_tree, store or scratch)
             tree, omitted = _write_working_files_as_git_tree(reader, snapshot, f"{scratch}/index")
@@ -173,12 +173,12 @@ def read_git_snapshot(
             files = tuple(file for file in files if file.path not in left_over or file in omitted)
             uncommitted = [path for _, _, path in _parse_git_status(snapshot.status)]
             if snapshot.work_tree.git_folder == snapshot.work_tree.common:
-                snapshot = snapshot._replace(has_files_to_commit=has_files_to_commit(reader.folder, uncommitted))
+                snapshot = snapshot.replace(has_files_to_commit=has_files_to_commit(reader.folder, uncommitted))
             earlier = set(find_earlier_changes(snapshot.work_tree.top, uncommitted).untouched)
             if earlier and snapshot.ahead:  # what would land is always shown
                 earlier -= {file.path for file in diff_trees(reader, snapshot.fork, snapshot.work_tree.head)}
             own = tuple(file for file in files if file.path not in earlier)
-            return snapshot._replace(files=own, earlier_files=len(files) - len(own), tree=tree, omitted=omitted)
+            return snapshot.replace(files=own, earlier_files=len(files) - len(own), tree=tree, omitted=omitted)
     except RefusedError as refused:
         # Watching for `.git` makes the snapshot outdated once the folder becomes a repository.
         watched = [f"{folder}/.git"] if isinstance(refused, checkout.NoRepositoryError) else []
@@ -186,7 +186,7 @@ def read_git_snapshot(
             snapshot.at, (refused.message,), fingerprints=tuple((path, fingerprint_file(path)) for path in watched)
         )
     except (UnreadableError, OSError) as error:
-        return snapshot._replace(notes=(*snapshot.notes, f"{_NOT_KNOWN}: {describe_error(error)}"))
+        return snapshot.replace(notes=(*snapshot.notes, f"{_NOT_KNOWN}: {describe_error(error)}"))
 
 
 def redirect_git_object_writes(reader: GitReader, work_tree: checkout.Checkout, store: str, *others: str) -> None:
@@ -218,37 +218,37 @@ def _compare_with_base_branch(reader: GitReader, snapshot: GitSnapshot) -> GitSn
     work_tree = snapshot.work_tree
     head, _, head_tree = reader.read_output_text("rev-parse", "--revs-only", "HEAD", "HEAD^{tree}").partition("\n")
     if head == work_tree.head:
-        snapshot = snapshot._replace(head_tree=head_tree)
+        snapshot = snapshot.replace(head_tree=head_tree)
     else:
         # HEAD moved before the fingerprints were taken.
-        snapshot = snapshot._replace(fingerprints=((work_tree.git_folder, "moved"),))
+        snapshot = snapshot.replace(fingerprints=((work_tree.git_folder, "moved"),))
     if not work_tree.head:
         # Before the first commit, the files are compared with the empty tree.
-        return snapshot._replace(fork=reader.read_output_text("hash-object", "-t", "tree", "--stdin"))
+        return snapshot.replace(fork=reader.read_output_text("hash-object", "-t", "tree", "--stdin"))
     ref = work_tree.base_ref
     if not ref and work_tree.branch:
         ref = reader.read_output_text("for-each-ref", "--format=%(upstream)", f"refs/heads/{work_tree.branch}")
         ref = ref if ref.startswith("refs/") and reader.read_output_text("rev-parse", "-q", "--verify", ref) else ""
     if not ref:
-        return snapshot._replace(fork=work_tree.head)
+        return snapshot.replace(fork=work_tree.head)
     notes = tuple(note for note in snapshot.notes if note != NO_BASE)
     commit = "" if work_tree.base else reader.read_output_text("rev-parse", "--verify", ref)
     comparison = landed.compare_commit_with_target_branch(
         reader, work_tree.base or commit, work_tree.head, work_tree.branch, dropped=work_tree.dropped
     )
-    snapshot = snapshot._replace(base=work_tree.base or ref.split("/", 2)[-1])
+    snapshot = snapshot.replace(base=work_tree.base or ref.split("/", 2)[-1])
     if not comparison.fork:
-        return snapshot._replace(fork=work_tree.head, notes=(*notes, "no common history"))
+        return snapshot.replace(fork=work_tree.head, notes=(*notes, "no common history"))
     merged = "" if work_tree.base else _find_last_merge(reader, work_tree.branch, comparison.unmerged)
     if merged:
         own = reader.read_output_text("rev-list", f"{merged}..{work_tree.head}", "--").split()
-        comparison = comparison._replace(fork=merged, unmerged=tuple(own))
+        comparison = comparison.replace(fork=merged, unmerged=tuple(own))
     if comparison.squashed and not comparison.has_borrowed:
         notes += (SQUASHED,)
     if comparison.reverted:
         notes += (f"reverted in {snapshot.base}",)
     has_base_moved = bool(comparison.behind or comparison.dropped)
-    return snapshot._replace(
+    return snapshot.replace(
         fork=comparison.fork,
         notes=notes,
         ahead=len(comparison.unmerged),
@@ -427,7 +427,7 @@ def diff_trees(reader: GitReader, old: str, new: str, omitted: tuple[ChangedFile
             path = next(fields)
         file = files[path]
         files[file.path] = (
-            file._replace(note="binary") if added == "-" else file._replace(added=int(added), removed=int(removed))
+            file.replace(note="binary") if added == "-" else file.replace(added=int(added), removed=int(removed))
         )
     files |= {file.path: file for file in omitted if file.note != "submodule" or file.path not in files}
     return tuple(sorted(files.values(), key=lambda file: os.path.split(file.path)))

@@ -5,9 +5,9 @@ The cost does not depend on the number of files.
 """
 
 import os
-from typing import NamedTuple
 
 from sot_tui.base.errors import RefusedError, UnreadableError
+from sot_tui.base.records import Record
 from sot_tui.git import worktree_hooks, worktree_journal
 from sot_tui.git.branches import base_branch, refs
 from sot_tui.git.branches.operations import read_operation
@@ -25,7 +25,7 @@ class NoRepositoryError(RefusedError):
     """The folder is in no git work tree."""
 
 
-class Checkout(NamedTuple):
+class Checkout(Record):
     """One working tree of a git repository, with its branch and base branch."""
 
     top: str
@@ -72,19 +72,19 @@ def update_dropped_commits(checkout: Checkout, tip: str) -> Checkout:
     base = finder.find_base(
         checkout.branch, checkout.head, origin, git_folder=checkout.git_folder, target=checkout.base
     )
-    return checkout._replace(dropped=base.dropped, known_tips=finder.list_consulted_tips() | {tip})
+    return checkout.replace(dropped=base.dropped, known_tips=finder.list_consulted_tips() | {tip})
 
 
 def aim_at_branch(checkout: Checkout, target: str) -> Checkout:
     """Return the checkout with `target` as its base, and with what that has dropped. Raises UnreadableError."""
     if target == checkout.base:
         return checkout
-    return update_dropped_commits(checkout._replace(base=target, known_tips=frozenset()), checkout.head)
+    return update_dropped_commits(checkout.replace(base=target, known_tips=frozenset()), checkout.head)
 
 
 def find_dropped_commits(checkout: Checkout, former_head: str) -> tuple[str, ...]:
     """Return what `dropped` would be if the checkout were at a commit that it has had. Raises UnreadableError."""
-    return update_dropped_commits(checkout._replace(head=former_head, known_tips=frozenset()), former_head).dropped
+    return update_dropped_commits(checkout.replace(head=former_head, known_tips=frozenset()), former_head).dropped
 
 
 def locate_checkout(folder: str, reader: GitReader) -> Checkout:
@@ -118,7 +118,13 @@ def add_base_branch_and_status_notes(located: Checkout, reader: GitReader) -> Ch
 
     Raises UnreadableError if git fails.
     """
-    top, git_folder, common, branch, head, *_ = located
+    top, git_folder, common, branch, head = (
+        located.top,
+        located.git_folder,
+        located.common,
+        located.branch,
+        located.head,
+    )
     try:
         operation = located.read_operation()
         unfinished = worktree_journal.find_unfinished_operation(common, top, head) if git_folder != common else ""
@@ -128,7 +134,7 @@ def add_base_branch_and_status_notes(located: Checkout, reader: GitReader) -> Ch
         finder = base_branch.BaseBranchFinder(reader, common)
         base = finder.find_base(branch, head, base_branch.read_worktree_origin(git_folder), git_folder=git_folder)
         related = tuple(sorted(finder.consulted_refs))
-        located = located._replace(known_tips=finder.list_consulted_tips())
+        located = located.replace(known_tips=finder.list_consulted_tips())
     else:
         default = refs.find_default_branch(reader)
         if default in {"", branch}:
@@ -152,4 +158,4 @@ def add_base_branch_and_status_notes(located: Checkout, reader: GitReader) -> Ch
         NO_BASE: not base.name,
     }
     labels = tuple(label for label, applies in notes.items() if applies)
-    return located._replace(base=base.name, notes=labels, base_ref=base.ref, related_refs=related, dropped=base.dropped)
+    return located.replace(base=base.name, notes=labels, base_ref=base.ref, related_refs=related, dropped=base.dropped)

@@ -8,11 +8,11 @@ import os
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping
 from itertools import product
-from typing import NamedTuple
 lazy import tempfile
 lazy from tempfile import TemporaryDirectory
 
 from sot_tui.base.errors import UnreadableError, describe_error
+from sot_tui.base.records import Record
 from sot_tui.git import changes, tree_edits
 from sot_tui.git.changes import GitSnapshot
 from sot_tui.git.conflicts import mechanical
@@ -22,7 +22,7 @@ from sot_tui.git.timed_process import GitReader
 MAX_LISTED_PATHS = 10
 
 
-class ConflictForecast(NamedTuple):
+class ConflictForecast(Record):
     """The merge conflicts predicted for one checkout. Any conflict with its base branch is listed first."""
 
     conflicts: tuple[PredictedConflict, ...] = ()
@@ -30,14 +30,14 @@ class ConflictForecast(NamedTuple):
     """Why at least one trial merge could not be made."""
 
 
-class _TrialMergeConflicts(NamedTuple):
+class _TrialMergeConflicts(Record):
     """The files that conflict in one trial merge, or in `error` why the merge could not be made."""
 
     paths: tuple[str, ...] = ()
     error: str = ""
 
 
-class _ChangedPaths(NamedTuple):
+class _ChangedPaths(Record):
     """The files that one side of a merge has changed, and all their parent folders."""
 
     files: frozenset[str]
@@ -173,7 +173,7 @@ def _drop_inherited_conflicts(
     """Return the conflicts of the first tasks of two chains, without the files in which tasks below them conflict."""
     own, *lower = (frozenset(pair) for pair in product(chain, other_chain))
     inherited = {path for pair in lower if pair in between and pair != own for path in between[pair].paths}
-    return between[own]._replace(paths=tuple(path for path in between[own].paths if path not in inherited))
+    return between[own].replace(paths=tuple(path for path in between[own].paths if path not in inherited))
 
 
 def _keep_conflicts_between_checkouts(
@@ -181,7 +181,7 @@ def _keep_conflicts_between_checkouts(
 ) -> _TrialMergeConflicts:
     """Keep only the conflicting files that both checkouts changed and that do not also conflict with the base."""
     shared = ((one.files | one.folders) & (other.files | other.folders)).difference(with_base)
-    return result._replace(paths=tuple(path for path in result.paths if path in shared))
+    return result.replace(paths=tuple(path for path in result.paths if path in shared))
 
 
 def _list_conflicts(reader: GitReader, base: str, ours: str, theirs: str) -> tuple[str, ...]:

@@ -6,16 +6,16 @@
 import os
 from collections.abc import Mapping
 from types import MappingProxyType
-from typing import NamedTuple
 
 from sot_tui.base.disk import Disk
 from sot_tui.base.json_file import JsonFile, stored_as
 from sot_tui.base.json_values import encode_value
+from sot_tui.base.records import Record
 
 _FILE = "sot-tui/copy.json"
 
 
-class ProjectCopy(NamedTuple):
+class ProjectCopy(Record):
     """Where a copy comes from, and what it has been sent."""
 
     home: str

@@ -7,13 +7,13 @@ import io
 import os
 import re
 from collections.abc import Sequence
-from typing import NamedTuple
 lazy from difflib import SequenceMatcher
 
 lazy from unidiff.errors import UnidiffParseError
 lazy from unidiff.patch import PatchSet
 
 from sot_tui.base.errors import UnreadableError
+from sot_tui.base.records import Record
 lazy from sot_tui.git.status import ChangedFile
 lazy from sot_tui.git.timed_process import GitReader
 
@@ -47,7 +47,7 @@ _FUNCTION_OPTIONS = (
 """Without these, git names only lines that are not indented. A project's own `.gitattributes` still goes first."""
 
 
-class DiffLine(NamedTuple):
+class DiffLine(Record):
     """One line of a diff, or a placeholder (fold) for hidden unchanged lines.
 
     A placeholder has the line number of the first hidden line. Its text begins the function in which it ends.

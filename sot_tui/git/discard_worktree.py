@@ -71,9 +71,9 @@ def save_work_and_remove_worktree(
         git.read_output(tree.path, "update-ref", *options, "HEAD", head, tree.head)
         git.read_output(tree.path, "reset", "--quiet")
     if is_on_own_branch:
-        branch_error = remove_worktree.remove_worktree_and_branch(repo, tree._replace(head=head))
+        branch_error = remove_worktree.remove_worktree_and_branch(repo, tree.replace(head=head))
     else:
-        remove_worktree.remove_folder_only(repo, tree._replace(head=head), first_name)
+        remove_worktree.remove_folder_only(repo, tree.replace(head=head), first_name)
         branch_error = "" if own_branch == tree.branch or not tree.branch else "the worktree was not made with it"
         if own_tip:
             worktree_journal.delete_branch(top, own_branch, own_tip)
@@ -99,7 +99,7 @@ def _commit_uncommitted_files(tree: Worktree, branch: str) -> str:
     if not names:
         return tree.head
     if not git.read_output(tree.path, "ls-files", "--unmerged"):  # an index with conflicts cannot be written as a tree
-        uncommitted.save_partly_staged_files(tree._replace(branch=branch))
+        uncommitted.save_partly_staged_files(tree.replace(branch=branch))
     return uncommitted.create_preview_commit(tree, names, _UNCOMMITTED_SUBJECT, may_sign=False)
 
 
@@ -147,7 +147,7 @@ def get_name(repo: Repository, state: WorktreeState) -> str:
 
 
 def _without(repo: Repository, tree: Worktree) -> Repository:
-    return repo._replace(linked=tuple(other for other in repo.linked if other.path != tree.path))
+    return repo.replace(linked=tuple(other for other in repo.linked if other.path != tree.path))
 
 
 def restore_worktree(folder: str, shortname: str, base: str) -> new_worktree.NewWorktree:

@@ -6,16 +6,16 @@ Each checkout has one file in `tui/earlier-changes/`, which the next agent there
 import os
 from collections.abc import Iterable
 from contextlib import suppress
-from typing import NamedTuple
 
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
+from sot_tui.base.records import Record
 from sot_tui.base.text import short_hash
 from sot_tui.git import git
 from sot_tui.git.working_copy.disposable import stat_signature
 
 
-class EarlierChanges(NamedTuple):
+class EarlierChanges(Record):
     """The uncommitted files that had changes before the agent started."""
 
     untouched: tuple[str, ...] = ()

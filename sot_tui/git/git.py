@@ -7,12 +7,12 @@ git as unknown.
 import os
 import time
 from collections.abc import Collection, Iterable, Mapping
-from typing import NamedTuple
 lazy import signal
 lazy import subprocess
 
 from sot_tui.base import processes, runner
 from sot_tui.base.errors import RefusedError, UnreadableError
+from sot_tui.base.records import Record
 from sot_tui.git import worktrees
 from sot_tui.git.confinement import marks
 from sot_tui.git.git_commands import building, failures
@@ -45,7 +45,7 @@ PLACEHOLDER_IDENTITY = {
 """The author of commits that are never part of a branch."""
 
 
-class GitResult(NamedTuple):
+class GitResult(Record):
     """The result of running git or gh."""
 
     ok: bool
@@ -54,7 +54,7 @@ class GitResult(NamedTuple):
     """A one-line error message."""
 
 
-class Repository(NamedTuple):
+class Repository(Record):
     """A git repository with its main and linked worktrees."""
 
     main: Worktree
@@ -187,15 +187,15 @@ def find_repository(cwd: str) -> Repository:
     building.remember_checkout(main.path, cwd)
     if main.bare:  # the list leaves out a bare repository's branch
         head = os.fsdecode(run(main.path, "symbolic-ref", "HEAD").out)
-        main = main._replace(branch=head.strip().removeprefix("refs/heads/"))
+        main = main.replace(branch=head.strip().removeprefix("refs/heads/"))
     return Repository(main, tuple(trees[1:]))
 
 
 def _flag_worktree_if_locked_or_missing(tree: Worktree) -> Worktree:
     """Add the flags that git before 2.31 does not list: whether a worktree is locked or missing."""
     if not tree.bare and not os.path.lexists(f"{tree.path}/.git"):
-        return tree._replace(missing=True)
-    return tree._replace(locked=tree.locked or os.path.lexists(f"{find_git_folder(tree.path)}/locked"))
+        return tree.replace(missing=True)
+    return tree.replace(locked=tree.locked or os.path.lexists(f"{find_git_folder(tree.path)}/locked"))
 
 
 def find_main_checkout(listed_path: str) -> str:

@@ -62,7 +62,7 @@ def create_worktree(
             fallbacks = base_branch.BaseBranchFinder(GitReader(top), common).list_base_branch_chain(start.base)
         if tip:
             fork = git.read_output_or_empty(top, "merge-base", start.commit, tip)
-            start = start._replace(commit=fork or start.commit)
+            start = start.replace(commit=fork or start.commit)
         head = tip or start.commit
         _mark_if_sandboxed(repo, path, start.base, is_earlier_work=bool(tip))
 

@@ -10,13 +10,13 @@ import re
 import shlex
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
-from typing import NamedTuple
 lazy import select
 lazy import signal
 lazy import subprocess
 lazy from subprocess import Popen
 
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.records import Record
 from sot_tui.git import git
 from sot_tui.git.git_commands.building import REPOSITORY_VARIABLES
 
@@ -35,7 +35,7 @@ KEPT_OUTPUT_BYTES = 1 << 16
 """How much of the end of the output of a merge or a check is kept."""
 
 
-class ProjectSettings(NamedTuple):
+class ProjectSettings(Record):
     """A repository's `sot-tui.*` git config values."""
 
     setup: str = ""

@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError, SotError, describe_error
+from sot_tui.base.records import Record
 from sot_tui.comm import registry
 from sot_tui.git import discard_worktree, git, remove_worktree, side_folders, worktrees
 from sot_tui.git.git import Repository
@@ -24,7 +25,7 @@ lazy from sot_tui.base.clock import Clock
 lazy from sot_tui.comm.home import CommHome
 
 
-class RemovalTerms(NamedTuple):
+class RemovalTerms(Record):
     """What the user has asked for, and what the guards may assume."""
 
     discards: bool = False
@@ -138,12 +139,12 @@ def _find_running_landing(tree: Worktree) -> str:
 
 
 def _find_reason_in_status(repo: Repository, state: WorktreeState, terms: RemovalTerms) -> str:
-    assumed = state._replace(live=tuple(address for address in state.live if address not in terms.ending_addresses))
+    assumed = state.replace(live=tuple(address for address in state.live if address not in terms.ending_addresses))
     if terms.discards:
         # Its work is saved whoever made it, whatever it has checked out, and even in the middle of a merge.
         changes = state.changes._replace(changed=0, untracked=0) if state.changes else None
         origin = worktrees.WorktreeOrigin("", "")
-        assumed = assumed._replace(origin=origin, shortname="any", operation="", changes=changes, unsaved=0)
+        assumed = assumed.replace(origin=origin, shortname="any", operation="", changes=changes, unsaved=0)
     keeps_all_ignored = terms.deletes_ignored is False
     blocker = worktrees.find_removal_blocker(assumed, terms.cwd, named=terms.is_named, ignored=not keeps_all_ignored)
     if terms.deletes_ignored is not None or assumed.origin is None:

@@ -8,10 +8,10 @@ import os
 from collections.abc import Collection, Sequence
 from contextlib import suppress
 from functools import partial
-from typing import NamedTuple
 lazy from tempfile import TemporaryDirectory
 
 from sot_tui.base.errors import RefusedError, SotError, describe_error
+from sot_tui.base.records import Record
 from sot_tui.git import git, project, worktree_journal, worktree_state, worktrees
 from sot_tui.git.branches import base_branch, landed
 from sot_tui.git.confinement import marks
@@ -31,7 +31,7 @@ _EXIT_POLLS = 50
 _EXIT_POLL_SECS = 0.1
 
 
-class RemovalConsent(NamedTuple):
+class RemovalConsent(Record):
     """The extra steps of a worktree's removal that the user has seen and agreed to."""
 
     ignored: tuple[str, ...] = ()
@@ -58,14 +58,12 @@ def read_worktree_state_for_removal(
         if changes and changes.untracked:
             untracked = disposable.split_untracked_files(tree.path)
             if not untracked.work:  # disposable files are no reason to keep the worktree
-                state = state._replace(changes=changes._replace(untracked=0))
+                state = state.replace(changes=changes._replace(untracked=0))
         if not state.blocking_ignored:
             return state
-        return state._replace(
-            blocking_ignored=disposable.find_files_blocking_removal(tree.path, state.blocking_ignored)
-        )
+        return state.replace(blocking_ignored=disposable.find_files_blocking_removal(tree.path, state.blocking_ignored))
     except RefusedError as error:
-        return state._replace(error=error.message)
+        return state.replace(error=error.message)
 
 
 def find_reason_to_keep_parent_worktree(repo: Repository, tree: Worktree, target: str) -> str:
@@ -207,8 +205,8 @@ def _finish_partial_removal(journal: worktree_journal.WorktreeJournal) -> None:
 def remove_folder_only(repo: Repository, tree: Worktree, name: str) -> None:
     """Remove a worktree that has left its own branch, or whose folder is gone. Its commits are saved under `name`."""
     if not tree.missing:
-        _save_reflog_commits(repo.main.path, tree._replace(branch=name), "HEAD")
-        _delete_disposable_untracked_files(tree._replace(branch=name))
+        _save_reflog_commits(repo.main.path, tree.replace(branch=name), "HEAD")
+        _delete_disposable_untracked_files(tree.replace(branch=name))
     removal = _run_git_worktree_remove(repo, tree)
     if not removal.ok:
         raise RefusedError(removal.error)
@@ -265,7 +263,7 @@ def _plan_new_bases_of_stacked_worktrees(repo: Repository, tree: Worktree) -> di
         old_bases = (origin.base, *origin.fallbacks)
         new_bases = [inherited_base if name == tree.branch else name for name in old_bases]
         names = [name for name in dict.fromkeys(new_bases) if name]  # in order, without duplicates
-        stacked[git_folder] = origin._replace(
+        stacked[git_folder] = origin.replace(
             base=names[0] if names else "",
             fallbacks=tuple(names[1:]),
             builds_on="" if origin.builds_on == tree.branch else origin.builds_on,

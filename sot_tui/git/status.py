@@ -1,6 +1,6 @@
 """Data types for the git status of an agent's folder, shared by the code that runs git and the display code."""
 
-from typing import NamedTuple
+from sot_tui.base.records import Record
 
 NO_BASE = "no base"
 """The note for a checkout that has neither a base branch nor an upstream."""
@@ -8,7 +8,7 @@ UNDER_WAY = " under way"
 """Ends the note about an unfinished git operation, such as `rebase under way`."""
 
 
-class ChangedFile(NamedTuple):
+class ChangedFile(Record):
     """One changed file in a checkout."""
 
     path: str
@@ -22,7 +22,7 @@ class ChangedFile(NamedTuple):
     """Git's ids of the content before and after. All zeros if the file does not exist on that side."""
 
 
-class ChangedFileAndLineCounts(NamedTuple):
+class ChangedFileAndLineCounts(Record):
     """How many files have changed, and how many lines were added and removed in them."""
 
     files: int = 0
@@ -30,7 +30,7 @@ class ChangedFileAndLineCounts(NamedTuple):
     removed: int = 0
 
 
-class PredictedConflict(NamedTuple):
+class PredictedConflict(Record):
     """A conflict that would occur if the changes in a checkout were merged with another branch."""
 
     branch: str
@@ -41,7 +41,7 @@ class PredictedConflict(NamedTuple):
     file_count: int
 
 
-class GitStatus(NamedTuple):
+class GitStatus(Record):
     """A summary of one folder's git state, small enough to send to every dashboard. None means unknown."""
 
     at: float = 0.0

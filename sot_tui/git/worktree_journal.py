@@ -13,11 +13,11 @@ import os
 import re
 from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import NamedTuple
 lazy from tempfile import TemporaryDirectory
 
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError, describe_error
+from sot_tui.base.records import Record
 from sot_tui.git import git, side_folders, worktrees
 from sot_tui.git.git import Repository
 from sot_tui.git.outcomes.turn_refs import LASTING_REFS
@@ -30,7 +30,7 @@ REMOVAL = "removal"
 _MAX_NAMED_FILES = 3
 
 
-class WorktreeJournalEntry(NamedTuple):
+class WorktreeJournalEntry(Record):
     """An unfinished creation or removal of a worktree.
 
     Its file holds the operation, the branch, the commit and each disposable name, with a NUL after each. A final

@@ -52,25 +52,25 @@ def read_worktree_state(
         live=live,
     )
     if tree.missing:
-        return state._replace(error="its folder is gone")
+        return state.replace(error="its folder is gone")
     if original := _find_original(repo, tree):
-        return state._replace(error=f"it belongs to {original}, of which this project is a copy")
+        return state.replace(error=f"it belongs to {original}, of which this project is a copy")
     try:
         git_folder = git.find_git_folder(tree.path) or git.read_output(tree.path, "rev-parse", "--absolute-git-dir")
-        state = state._replace(
+        state = state.replace(
             origin=base_branch.read_worktree_origin(git_folder),
             operation=read_operation(tree.path, git_folder),
         )
-        state = state._replace(shortname=state.shortname or _find_name_before_rename(repo, state))
+        state = state.replace(shortname=state.shortname or _find_name_before_rename(repo, state))
         state = _add_uncommitted_counts_to_state(repo, state)
         if as_merged:
-            state = state._replace(ahead=0, unsaved=0)
+            state = state.replace(ahead=0, unsaved=0)
         else:
             own = find_base_branch(repo, tree, with_dropped=True)
-            state = _add_base_comparison_to_state(state._replace(base=base or own.name or state.base), own.dropped)
+            state = _add_base_comparison_to_state(state.replace(base=base or own.name or state.base), own.dropped)
     except (SotError, OSError) as error:
         errors.append(describe_error(error))
-    return state._replace(error="; ".join(errors))
+    return state.replace(error="; ".join(errors))
 
 
 def _find_original(repo: Repository, tree: Worktree) -> str | None:
@@ -90,7 +90,7 @@ def _find_name_before_rename(repo: Repository, state: WorktreeState) -> str:
         return ""
     if refs.find_name_after_branch_rename(GitReader(state.tree.path), branch) != state.tree.branch:
         return ""
-    return worktrees.get_standard_worktree_name(repo.project_path, state.tree._replace(branch=branch))
+    return worktrees.get_standard_worktree_name(repo.project_path, state.tree.replace(branch=branch))
 
 
 def find_interrupted_operation(repo: Repository, path: str) -> str:
@@ -111,13 +111,13 @@ def find_interrupted_operation(repo: Repository, path: str) -> str:
 def _add_uncommitted_counts_to_state(repo: Repository, state: WorktreeState) -> WorktreeState:
     interrupted = find_interrupted_operation(repo, state.tree.path)
     if interrupted:
-        return state._replace(interrupted=interrupted, changes=UncommittedFileCounts(), blocking_ignored=())
+        return state.replace(interrupted=interrupted, changes=UncommittedFileCounts(), blocking_ignored=())
     status = git.read_output(
         state.tree.path, "status", "--porcelain=v1", "-z", "--ignored", "--untracked-files=normal",
         "--ignore-submodules=none",
     )  # fmt: skip
     ignored = tuple(entry[3:] for entry in status.split("\0") if entry.startswith("!! "))
-    return state._replace(changes=worktrees.count_uncommitted_files(os.fsencode(status)), blocking_ignored=ignored)
+    return state.replace(changes=worktrees.count_uncommitted_files(os.fsencode(status)), blocking_ignored=ignored)
 
 
 def _add_base_comparison_to_state(state: WorktreeState, dropped: tuple[str, ...]) -> WorktreeState:
@@ -129,7 +129,7 @@ def _add_base_comparison_to_state(state: WorktreeState, dropped: tuple[str, ...]
     if comparison.squashed:
         not_own = (base.local_or_remote_ref, *base.remotes, *comparison.dropped[-1:])
         ahead = int(reader.read_output_text("rev-list", "--count", head, "--not", *not_own, "--"))
-    return state._replace(
+    return state.replace(
         ahead=ahead,
         behind=comparison.behind,
         unsaved=len(comparison.unmerged) if ahead else None,

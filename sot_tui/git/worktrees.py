@@ -12,6 +12,7 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from sot_tui.base import paths
+from sot_tui.base.records import Record
 lazy from sot_tui.comm.registry import Registry
 
 BRANCH_PREFIX = paths.WORKTREE_BRANCH_PREFIX
@@ -33,7 +34,7 @@ _OPERATIONS = {
 """Files in a worktree's git folder that indicate an operation in progress (gitrepository-layout(5))."""
 
 
-class Worktree(NamedTuple):
+class Worktree(Record):
     """One entry of `git worktree list`."""
 
     path: str
@@ -46,7 +47,7 @@ class Worktree(NamedTuple):
     """Whether git reports that its folder is gone."""
 
 
-class WorktreeOrigin(NamedTuple):
+class WorktreeOrigin(Record):
     """The branch and commit from which `worktree-new` created a worktree."""
 
     base: str
@@ -69,7 +70,7 @@ class UncommittedFileCounts(NamedTuple):
     ignored: int = 0
 
 
-class WorktreeState(NamedTuple):
+class WorktreeState(Record):
     """The state of one worktree, as needed to decide whether it may be removed. None means unknown."""
 
     tree: Worktree

@@ -21,6 +21,7 @@ from sot_tui.agents.transcripts.events import SUBAGENT, TranscriptFormat
 from sot_tui.base import config
 from sot_tui.base.disk import read_first_bytes
 from sot_tui.base.jsonline import get_str
+from sot_tui.base.records import Record
 lazy from sot_tui.comm.home import CommHome
 
 MAX_LINE_BYTES = 4 << 20
@@ -29,7 +30,7 @@ _CHUNK_BYTES = 120 << 10
 _SMALL_FILE_BYTES = 1 << 20
 
 
-class TranscriptSource(NamedTuple):
+class TranscriptSource(Record):
     """One agent's data folder, and the format of the transcripts in it."""
 
     format: TranscriptFormat

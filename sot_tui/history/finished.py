@@ -7,13 +7,13 @@ turn's duration excludes the time that the agent spent waiting for a prompt.
 from collections.abc import Iterator
 from functools import cache, partial
 from itertools import groupby
-from typing import NamedTuple
 
 from sot_tui.agents.conversations import is_valid_conversation_id
 from sot_tui.agents.sessions.session import parse_timestamp
 from sot_tui.agents.transcripts import events, text_search
 from sot_tui.base import clock
 from sot_tui.base.plurals import pluralize
+from sot_tui.base.records import Record
 from sot_tui.history import merge_status, search
 from sot_tui.history.files import TranscriptArchive, TranscriptEvent, TranscriptFile, parse_transcript_events
 from sot_tui.history.recorded_status import RecordedTurns
@@ -23,7 +23,7 @@ THIS_WEEK = "Earlier this week"
 _MAX_TEXT_CHARS = 1000
 
 
-class FinishedTurn(NamedTuple):
+class FinishedTurn(Record):
     """One finished turn of an agent. `hit` locates the turn's prompt in the transcript."""
 
     hit: search.ConversationHit
@@ -44,7 +44,7 @@ class FinishedTurn(NamedTuple):
         return " · ".join(filter(None, parts))
 
 
-class FinishedTurnGroup(NamedTuple):
+class FinishedTurnGroup(Record):
     """The finished turns of one project in one period, newest first."""
 
     period: str
@@ -80,7 +80,7 @@ def list_finished_turns(
                 edited = status.files if status else turn.files
                 changed, state = branch.get_turn_files_and_merge_status(edited, turn.hit.at, turn.ended)
                 project = branch.project
-            keyed_turns.append(((turn.ended < today, project), turn._replace(files=changed, state=state)))
+            keyed_turns.append(((turn.ended < today, project), turn.replace(files=changed, state=state)))
     archive.skipped |= recorded.describe_damage()
     return [
         FinishedTurnGroup(THIS_WEEK if earlier else TODAY, project, [turn for _, turn in members])

@@ -7,10 +7,10 @@ and branch. A deleted branch counts as merged only if there is evidence of the m
 import os
 import re
 from contextlib import suppress
-from typing import NamedTuple
 
 from sot_tui.base.errors import SotError, UnreadableError
 from sot_tui.base.paths import split_worktree_path
+from sot_tui.base.records import Record
 from sot_tui.git import checkout, git
 from sot_tui.git.branches import landed, refs as branch_refs
 from sot_tui.git.timed_process import GitReader
@@ -22,7 +22,7 @@ COMMITTED = "committed"
 NOT_COMMITTED = "not committed"
 
 
-class _LoggedCommit(NamedTuple):
+class _LoggedCommit(Record):
     id: str
     at: int
     origin: str

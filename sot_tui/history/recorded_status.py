@@ -2,9 +2,9 @@
 
 from collections.abc import Mapping
 from contextlib import suppress
-from typing import NamedTuple
 
 from sot_tui.base.errors import UnreadableError
+from sot_tui.base.records import Record
 from sot_tui.git.outcomes import judging, lost_folders
 from sot_tui.git.outcomes.known_repositories import find_records_of_folder
 from sot_tui.git.outcomes.task_records import Outcome, TaskRecord, TaskRecords, get_records_path
@@ -15,7 +15,7 @@ _SLACK_SECS = 1.0
 """Git keeps whole seconds."""
 
 
-class TurnStatus(NamedTuple):
+class TurnStatus(Record):
     """A turn's project, the files that it changed, and their merge status."""
 
     project: str

@@ -5,12 +5,12 @@ Matching ignores case, and a term may be part of a longer word. A line is parsed
 
 import re
 from collections.abc import Iterable, Iterator
-from typing import NamedTuple
 
 from sot_tui.agents.conversations import is_valid_conversation_id
 from sot_tui.agents.sessions.session import parse_timestamp
 from sot_tui.agents.transcripts import events
 from sot_tui.agents.transcripts.text_search import contains_all_terms, make_excerpt
+from sot_tui.base.records import Record
 from sot_tui.history import index
 from sot_tui.history.files import TranscriptArchive, TranscriptEvent, TranscriptFile, parse_transcript_events
 
@@ -24,7 +24,7 @@ _NEVER_ESCAPED = re.compile(r"[a-z0-9_.,:;!?()#%*=@-]+")
 _SPEAKERS = {events.USER: "You", events.MAIL: "Message", events.NAME: "Name"}
 
 
-class ConversationHit(NamedTuple):
+class ConversationHit(Record):
     """A matching message, and the conversation that it is in."""
 
     file: TranscriptFile
@@ -95,7 +95,7 @@ def _find_hit_by_name(
     if not name:
         return None
     hit = _find_first_hit(archive, file, ())
-    return hit._replace(role=events.NAME, text=make_excerpt(name, terms)) if hit else None
+    return hit.replace(role=events.NAME, text=make_excerpt(name, terms)) if hit else None
 
 
 def _find_first_hit(

@@ -7,13 +7,13 @@ files are skipped, since the agent reports those itself.
 import os
 from collections.abc import Mapping
 from contextlib import suppress
-from typing import NamedTuple
 lazy from glob import glob
 
 from sot_tui.agents.sessions.session import get_nested_value
 from sot_tui.base import config, user_input
 from sot_tui.base.errors import SotError
 from sot_tui.base.program import shell_quote
+from sot_tui.base.records import Record
 from sot_tui.hooks import settings
 lazy from sot_tui.agents.definition import AgentDefinition
 lazy from sot_tui.comm.home import CommHome
@@ -21,7 +21,7 @@ lazy from sot_tui.comm.home import CommHome
 _HOOKS_VARIABLE = "SOT_COMM_HOOKS"
 
 
-class DisabledHooksReason(NamedTuple):
+class DisabledHooksReason(Record):
     """A reason why hooks do not run, and how to fix it."""
 
     reason: str

@@ -7,12 +7,13 @@ agents produce them when they truncate a string in the middle of a character.
 
 import os
 from collections.abc import Mapping
-from typing import Any, NamedTuple
+from typing import Any
 lazy import re
 lazy import select
 lazy from binascii import crc32
 
 from sot_tui.base.jsonline import StrictJsonError, decode_object, get_str
+from sot_tui.base.records import Record
 lazy from sot_tui.base.clock import Clock
 
 MAX_INPUT_BYTES = 16 << 20
@@ -27,13 +28,13 @@ ALLOWED_CHECK_VARIABLE = "SOT_TUI_ALLOWED_CHECK"
 """Names one more command that the hooks must look at. Whether it is allowed is read from the task itself."""
 
 
-class InvalidHookInput(NamedTuple):
+class InvalidHookInput(Record):
     """Hook input that could not be read or parsed, so the hook does nothing."""
 
     reason: str
 
 
-class HookInput(NamedTuple):
+class HookInput(Record):
     """The event that an agent passes to a hook. A field of the wrong type counts as missing."""
 
     fields: dict[str, Any]

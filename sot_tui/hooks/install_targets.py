@@ -6,17 +6,17 @@ An account's folder completely replaces the agent's default folder, so it needs 
 import os
 from collections.abc import Mapping
 from contextlib import suppress
-from typing import NamedTuple
 
 from sot_tui.agents import catalog
 from sot_tui.base.errors import SotError
 from sot_tui.base.program import require_permanent_install
+from sot_tui.base.records import Record
 from sot_tui.hooks import hook_entries, plugin, settings, skills
 lazy from sot_tui.agents.definition import AgentDefinition
 lazy from sot_tui.comm.home import CommHome
 
 
-class InstallTarget(NamedTuple):
+class InstallTarget(Record):
     """One place to install hooks: an agent's config folder for one account.
 
     It includes the environment variables that make the agent use that folder.

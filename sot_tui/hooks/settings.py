@@ -13,7 +13,7 @@ import stat
 from codecs import BOM_UTF8
 from collections.abc import Callable, Mapping
 from contextlib import suppress
-from typing import Any, NamedTuple
+from typing import Any
 
 from sot_tui.agents.catalog import WITH_HOOKS
 from sot_tui.base import paths, text_encoding
@@ -21,6 +21,7 @@ from sot_tui.base.clock import format_timestamp
 from sot_tui.base.errors import RefusedError, UnreadableError
 from sot_tui.base.jsonline import StrictJsonError, decode_leniently_like_jq, decode_object
 from sot_tui.base.program import shell_quote, stable_executable_path
+from sot_tui.base.records import Record
 lazy from sot_tui.comm.home import CommHome
 
 _MAX_ATTEMPTS = 5
@@ -30,7 +31,7 @@ _MAX_BACKUPS_PER_SECOND = 100
 _LEXEME = r'(?P<string>"(?:[^"\\]|\\.)*+")(?P<colon>\s*:)?|(?P<number>-?(?:\d[\d.eE+-]*|NaN|Infinity))|[{}]'
 
 
-class SettingsFileContents(NamedTuple):
+class SettingsFileContents(Record):
     """The parsed and raw contents of a settings file."""
 
     settings: dict[str, Any]
@@ -38,14 +39,14 @@ class SettingsFileContents(NamedTuple):
     """The raw bytes; None if the file does not exist."""
 
 
-class SettingsFileRewritten(NamedTuple):
+class SettingsFileRewritten(Record):
     """The result of an edit that rewrote the settings file."""
 
     backup: str
     """The path of the backup; empty if the file did not exist before."""
 
 
-class SettingsFileUnchanged(NamedTuple):
+class SettingsFileUnchanged(Record):
     """The result of an edit that did not need to change the settings file."""
 
 

@@ -72,7 +72,7 @@ def build_own_briefing(home: CommHome, environ: Mapping[str, str], agent: str, a
     """
     task = find_own_task(home, environ)
     if task:
-        return build_briefing(task.own.task._replace(agent=agent), has_siblings=bool(task.siblings))
+        return build_briefing(task.own.task.replace(agent=agent), has_siblings=bool(task.siblings))
     return briefing.build_greeting(_load_definition(home, environ, agent), environ, address) if address else ""
 
 

@@ -13,9 +13,9 @@ notice is repeated rather than lost.
 import os
 from collections.abc import Mapping
 from contextlib import suppress
-from typing import NamedTuple
 
 from sot_tui.base.errors import SotError
+from sot_tui.base.records import Record
 from sot_tui.comm import inbox, questions
 from sot_tui.comm.facts import StatusSubcommand
 from sot_tui.comm.registry import RegistryWriteFailed
@@ -37,7 +37,7 @@ DEFAULT_HOLD_LIMIT = 8
 _NO_ANSWER = questions.QuestionReply(questions.UNANSWERED, questions.NO_ANSWER)
 
 
-class TurnEndEvent(NamedTuple):
+class TurnEndEvent(Record):
     """The Stop hook's information about the turn that is about to end."""
 
     session: str
@@ -55,7 +55,7 @@ class TurnEndEvent(NamedTuple):
     """Whether the handle, and therefore the mail, belongs to another running agent."""
 
 
-class ContinueTurnDecision(NamedTuple):
+class ContinueTurnDecision(Record):
     """The Stop hook's decision to make the agent continue instead of ending its turn."""
 
     reason: str
@@ -66,13 +66,13 @@ class ContinueTurnDecision(NamedTuple):
     """Lines for stderr."""
 
 
-class AllowTurnEndDecision(NamedTuple):
+class AllowTurnEndDecision(Record):
     """The decision to let the turn end. If its end could not be recorded, `notes` gives the reason."""
 
     notes: tuple[str, ...] = ()
 
 
-class _ReasonToContinueTurn(NamedTuple):
+class _ReasonToContinueTurn(Record):
     """A possible reason to keep the agent's turn from ending: new mail, an inbox error or an open question."""
 
     reason: str
@@ -124,7 +124,7 @@ def decide_whether_turn_may_end(
     if notice.reason and not is_at_limit:
         hold = _prepare_to_extend_turn(home, end, notice)
         if hold is not None:
-            return hold._replace(notes=notes)
+            return hold.replace(notes=notes)
     notes += _record_turn_end(home, context, end, earlier_notices)
     for question in open_questions:
         with suppress(SotError):  # retried when the next turn ends

@@ -8,10 +8,11 @@ skipped.
 import os
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
-from typing import Any, NamedTuple
+from typing import Any
 
 from sot_tui.agents.transcripts import senders, tags
 from sot_tui.base.jsonline import decode_leniently_like_jq
+from sot_tui.base.records import Record
 from sot_tui.comm.report_line import KEYWORD, TurnReport, find_report
 from sot_tui.hooks.stop_feedback import is_stop_hook_feedback
 lazy from sot_tui.comm.home import CommHome
@@ -24,7 +25,7 @@ _FIRST_BLOCK_BYTES = 1 << 18
 _MARKER_KEYWORD = KEYWORD.encode()
 
 
-class _TranscriptMessage(NamedTuple):
+class _TranscriptMessage(Record):
     role: str
     text: str
     time: str

@@ -10,10 +10,10 @@ host process is not its ancestor (ROW-01), or if the walk cannot be completed (S
 import os
 from collections.abc import Mapping, Sequence
 from enum import Enum
-from typing import NamedTuple
 
 from sot_tui.agents import catalog
 from sot_tui.base import processes
+from sot_tui.base.records import Record
 lazy from sot_tui.agents.definition import AgentDefinition
 lazy from sot_tui.base.process_backends.interface import ProcessStatus
 lazy from sot_tui.comm.home import CommHome
@@ -31,14 +31,14 @@ _END_MARKER_ARGV = ("!end",)
 _SCRIPT_SUFFIXES = (".js", ".cjs", ".mjs")
 
 
-class AncestorProcess(NamedTuple):
+class AncestorProcess(Record):
     args: tuple[str, ...]
     """The argument list, starting with argv[0]. Invalid UTF-8 bytes are kept as surrogates."""
     args_complete: bool = True
     """False if only the program name could be read. Such arguments never match anything."""
 
 
-class AncestorChain(NamedTuple):
+class AncestorChain(Record):
     """A process's ancestors, nearest first, as far as they could be read."""
 
     chain: tuple[AncestorProcess, ...]
@@ -58,7 +58,7 @@ class TerminalAncestryCheckResult(Enum):
     TOP = "top reached, no capsule"
 
 
-class AncestorAgentsReport(NamedTuple):
+class AncestorAgentsReport(Record):
     """The result of inspecting a process's ancestors.
 
     It lists the agents among them, and says whether the process runs in the agent terminal that it claims to.

@@ -8,6 +8,7 @@ from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
 from sot_tui.base.clock import Timestamp, format_timestamp
+from sot_tui.base.records import Record
 from sot_tui.comm import facts, registry
 from sot_tui.comm.facts import StatusSubcommand
 from sot_tui.comm.registry import Registry, RegistryWriteFailed
@@ -20,11 +21,11 @@ type EntryEditor = Callable[[dict[str, Any], Timestamp], dict[str, Any] | None]
 """Takes the current entry and time, and returns the new entry, or None to leave it unchanged."""
 
 
-class EntryUpdated(NamedTuple):
+class EntryUpdated(Record):
     """The result of an update that succeeded: the registry entry is up to date."""
 
 
-class EntryUpdateDiscarded(NamedTuple):
+class EntryUpdateDiscarded(Record):
     """The registry was not updated, because the entry is missing or belongs to another terminal."""
 
     reason: str

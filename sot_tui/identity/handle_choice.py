@@ -5,8 +5,8 @@ Unless an address is requested, it is the one in the session's identity file, or
 """
 
 from collections.abc import Iterator
-from typing import NamedTuple
 
+from sot_tui.base.records import Record
 from sot_tui.comm import names, registry
 from sot_tui.comm.registry import Registry
 from sot_tui.identity import handle_spelling, row_claims, session_identity
@@ -15,7 +15,7 @@ from sot_tui.identity.row_claims import AddressAvailabilityReport
 from sot_tui.identity.session_identity import SessionIdentity
 
 
-class HandleChoice(NamedTuple):
+class HandleChoice(Record):
     """The address chosen for a session that is registering. If `handle` is empty, `notes` gives the reason."""
 
     handle: str
@@ -41,7 +41,7 @@ def _get_handle_from_self_file(context: SessionIdentity) -> str:
     return context.self_file.handle if context.held_by_row or context.taken_by_project else ""
 
 
-class HandleChoiceInputs(NamedTuple):
+class HandleChoiceInputs(Record):
     """The inputs for choosing which address a session registers."""
 
     snapshot: Registry
@@ -123,7 +123,7 @@ def _choose_derived_handle(state: HandleChoiceInputs, context: SessionIdentity) 
 _FROM_OUTSIDE = "a session outside any row joins as @"
 
 
-class _AddressUnavailableMessage(NamedTuple):
+class _AddressUnavailableMessage(Record):
     """A note for the user that an address was taken. Its text is `before`, the address chosen instead, then `after`."""
 
     before: str

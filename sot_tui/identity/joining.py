@@ -10,11 +10,12 @@ import os
 import shlex
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from typing import Any, NamedTuple
+from typing import Any
 
 from sot_tui.agents.sessions import handle_links
 from sot_tui.base.clock import format_timestamp, parse_timestamp
 from sot_tui.base.errors import ExitCode, describe_error
+from sot_tui.base.records import Record
 from sot_tui.comm import facts, names, registry
 from sot_tui.comm.facts import StatusSubcommand
 from sot_tui.comm.home import PROTOCOL_VERSION, CommHome
@@ -43,7 +44,7 @@ from sot_tui.identity.rows import SIDE_SHELL_HAS_NO_HANDLE, SIDE_SHELL_SUFFIX
 from sot_tui.identity.session_identity import HandleOwnerKind, SessionIdentity, UserIdentityFileAndProject
 
 
-class JoinRequest(NamedTuple):
+class JoinRequest(Record):
     name: str = ""
     """The handle to take. If empty, the self file's handle is used, or else a derived one."""
     expertise: Sequence[str] = ()
@@ -62,7 +63,7 @@ def parse_expertise_topics(text: str) -> list[str]:
     return [item.strip() for item in items if item.strip()]
 
 
-class JoinSuccess(NamedTuple):
+class JoinSuccess(Record):
     """A session that is now registered: its address, its identity and the path of its inbox."""
 
     handle: str
@@ -85,7 +86,7 @@ class JoinSuccess(NamedTuple):
         )
 
 
-class JoinFailure(NamedTuple):
+class JoinFailure(Record):
     """A failed attempt to register a session for messaging. The last line of `notes` gives the reason."""
 
     notes: tuple[str, ...]
@@ -109,8 +110,8 @@ def register_session(
     reason = context.refusal
     if not pin:  # with `pin`, the dashboard joins as the user
         name, warnings = handle_spelling.resolve_handle_spelling_for_join(home, context, request.name)
-        request = request._replace(name=name)
-        context = context._replace(notes=(*warnings, *context.notes))
+        request = request.replace(name=name)
+        context = context.replace(notes=(*warnings, *context.notes))
         if not reason:
             reason = operators.explain_why_user_address_is_refused(home, name or context.name, home.procs.pid())
     if reason:
@@ -144,7 +145,7 @@ def _register_handle(
     earlier_notes = context.notes[:-1] if context.held_by_row or context.taken_by_project else context.notes
     refused = _check_join_preconditions(context, request)
     if refused:
-        return refused._replace(notes=(*earlier_notes, *refused.notes))
+        return refused.replace(notes=(*earlier_notes, *refused.notes))
     choice = HandleChoice("")
     clearance = NO_RULINGS
     owners = AddressOwnerLookup(home, environ, context.project, context.self_file.path)
@@ -187,11 +188,11 @@ def _register_handle(
         if displaced:
             suggested = _suggest_own_handle(owners, updated, joined, displaced)
             advice = _format_lost_handle_warning(home, displaced, suggested)
-            joined = joined._replace(notes=(*joined.notes, *advice))
+            joined = joined.replace(notes=(*joined.notes, *advice))
         self_files.record_owning_project(home, environ, choice.handle, context.project.root)
         handle_links.link_handle_to_session(home, environ, choice.handle, asked="", joins=True)
     warning = row_claims.report_handle_to_daemon(home, environ, context, choice.handle) if context.row else ""
-    return joined._replace(skipped_live_handle=choice.skipped_live_handle, notes=(*joined.notes, *warning.splitlines()))
+    return joined.replace(skipped_live_handle=choice.skipped_live_handle, notes=(*joined.notes, *warning.splitlines()))
 
 
 def _find_handle_taken_from_other_session(
@@ -330,7 +331,7 @@ def _create_inbox_and_self_file(
     if snapshot.protocol_version != PROTOCOL_VERSION:
         notes = (*notes, _format_protocol_mismatch(snapshot.protocol_version))
     others = tuple(name for name in snapshot.entries_by_handle if name != handle)
-    return JoinSuccess(handle, context._replace(name=handle), inbox, others, notes)
+    return JoinSuccess(handle, context.replace(name=handle), inbox, others, notes)
 
 
 def _format_protocol_mismatch(version: object) -> str:
@@ -344,7 +345,7 @@ def _format_protocol_mismatch(version: object) -> str:
 # -- Leaving -----------------------------------------------------------------------------------------------------------
 
 
-class LeaveSuccess(NamedTuple):
+class LeaveSuccess(Record):
     """The registry entry was removed, or did not exist."""
 
     message: str
@@ -352,7 +353,7 @@ class LeaveSuccess(NamedTuple):
     """Lines for stderr."""
 
 
-class LeaveFailure(NamedTuple):
+class LeaveFailure(Record):
     """The session's registry entry or identity file could not be removed."""
 
     message: str
@@ -367,7 +368,7 @@ def unregister_session(home: CommHome, context: SessionIdentity) -> LeaveSuccess
     if context.row:
         scratch.remove_file(home, scratch.pending_join_marker_name(context.row))
     if context.taken_by_project:
-        context = context._replace(name=context.self_file.handle)
+        context = context.replace(name=context.self_file.handle)
     if not context.name:
         return LeaveSuccess("Not joined — nothing to do.")
     if isinstance(context.registry_snapshot, registry.RegistryReadFailed):

@@ -8,9 +8,9 @@ answer is ignored if the address has since moved to another terminal, or is regi
 """
 
 from collections.abc import Iterable, Mapping
-from typing import NamedTuple
 
 from sot_tui.base.jsonline import get_str
+from sot_tui.base.records import Record
 from sot_tui.client import client as wire, endpoints
 from sot_tui.comm import registry
 from sot_tui.comm.registry import Registry, RegistryReadFailed
@@ -22,7 +22,7 @@ _UNKNOWN_ROW = "unknown"
 """The placeholder row id for when the daemon reports a handle as held without naming the row."""
 
 
-class AddressAvailability(NamedTuple):
+class AddressAvailability(Record):
     """The daemon's answer to whether a mail address is already used by one of its terminals."""
 
     held: bool
@@ -32,7 +32,7 @@ class AddressAvailability(NamedTuple):
     """The handle's registry binding just before the daemon was asked; None if it could not be read."""
 
 
-class AddressAvailabilityReport(NamedTuple):
+class AddressAvailabilityReport(Record):
     """The daemon's answers on which addresses are held by agent terminals. Unanswered addresses are absent."""
 
     rulings: Mapping[str, AddressAvailability]

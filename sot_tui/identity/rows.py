@@ -7,11 +7,12 @@ to the caller.
 
 from collections.abc import Mapping
 from contextlib import suppress
-from typing import Any, NamedTuple
+from typing import Any
 lazy import base64
 
 from sot_tui.base.errors import SotError
 from sot_tui.base.jsonline import get_str
+from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
 from sot_tui.client import client as wire, endpoints
 from sot_tui.client.client import ClientIdentity, DaemonResponse
@@ -38,7 +39,7 @@ POLL_SECS = 1.0
 """The interval between checks on a starting row."""
 
 
-class DaemonRequestSettings(NamedTuple):
+class DaemonRequestSettings(Record):
     """What is needed to send requests to a daemon: its endpoint, the caller's identity and a timeout."""
 
     home: CommHome
@@ -49,7 +50,7 @@ class DaemonRequestSettings(NamedTuple):
     """Lines for stderr."""
 
 
-class DaemonTerminalInfo(NamedTuple):
+class DaemonTerminalInfo(Record):
     id: str
     slug: str
     label: str
@@ -95,7 +96,7 @@ def _query_daemon_info(daemon: DaemonRequestSettings) -> dict[str, Any]:
     return info if isinstance(info, dict) else {}
 
 
-class RemoteProject(NamedTuple):
+class RemoteProject(Record):
     """A remote daemon's description of a project folder on its machine. All fields are untrusted."""
 
     root: str
@@ -113,7 +114,7 @@ def query_project_for_folder(daemon: DaemonRequestSettings, folder: str) -> Remo
         if failure.is_unknown_op:
             return None
         raise
-    project = RemoteProject(*(get_str(response, key).replace("\0", "") for key in RemoteProject._fields))
+    project = RemoteProject(*(get_str(response, key).replace("\0", "") for key in RemoteProject.__struct_fields__))
     return project if project.root.startswith("/") and project.repo else None
 
 
@@ -145,13 +146,13 @@ def list_terminals(daemon: DaemonRequestSettings) -> list[DaemonTerminalInfo]:
 def create_terminal(daemon: DaemonRequestSettings, request: Mapping[str, Any]) -> tuple[str, list[str]]:
     """Ask the daemon to create a terminal, and return its id and any warnings."""
     timeout = daemon.timeout + DESTROY_SECS  # it asks the user's shell, and may remove an ended agent
-    response = _send_terminal_change_request(daemon._replace(timeout=timeout), "workspace.create", request)
+    response = _send_terminal_change_request(daemon.replace(timeout=timeout), "workspace.create", request)
     return response["workspace_id"], [sanitize_line(str(text)) for text in response.get("warnings") or ()]
 
 
 def destroy_terminal(daemon: DaemonRequestSettings, row: str) -> None:
     """Ask the daemon to stop an agent and remove its terminal."""
-    with_long_timeout = daemon._replace(timeout=max(daemon.timeout, DESTROY_SECS))
+    with_long_timeout = daemon.replace(timeout=max(daemon.timeout, DESTROY_SECS))
     _send_terminal_change_request(with_long_timeout, "workspace.destroy", {"workspace_id": row})
 
 
@@ -177,7 +178,7 @@ def type_line_into_terminal(daemon: DaemonRequestSettings, row: str, line: str, 
     """Type a line into a terminal and press Enter. Returns whether the daemon says Enter was sent."""
     data = base64.b64encode(line.encode("utf-8", "replace")).decode()
     request = {"workspace_id": row, "data_b64": data, "enter": True, "origin": origin}
-    response = _send_daemon_request(daemon._replace(timeout=max(daemon.timeout, INPUT_SECS)), "pty.input", request)
+    response = _send_daemon_request(daemon.replace(timeout=max(daemon.timeout, INPUT_SECS)), "pty.input", request)
     if response.get("ok") is not True:
         raise TerminalRequestFailure(wire.describe_unexpected_response(response), outcome_unknown=True)
     return get_str(response, "enter")
@@ -186,7 +187,7 @@ def type_line_into_terminal(daemon: DaemonRequestSettings, row: str, line: str, 
 def run_engine_command(daemon: DaemonRequestSettings, name: str, /, **fields: object) -> None:
     """Run one of a dashboard's commands."""
     request = {"command": name, "fields": fields}
-    response = _send_daemon_request(daemon._replace(timeout=max(daemon.timeout, INPUT_SECS)), "tui.do", request)
+    response = _send_daemon_request(daemon.replace(timeout=max(daemon.timeout, INPUT_SECS)), "tui.do", request)
     outcome = response.get("outcome")
     if not isinstance(outcome, dict):
         raise TerminalRequestFailure(wire.describe_unexpected_response(response), outcome_unknown=True)

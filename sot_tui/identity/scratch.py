@@ -9,9 +9,9 @@ A failed write is reported to the caller. It must handle that, or it would repea
 import os
 from collections.abc import Mapping
 from contextlib import suppress
-from typing import NamedTuple
 
 from sot_tui.base.disk import read_first_bytes
+from sot_tui.base.records import Record
 lazy from sot_tui.comm.home import CommHome
 
 SESSION_ID_VARIABLE = "CLAUDE_CODE_SESSION_ID"
@@ -87,7 +87,7 @@ def remove_file(home: CommHome, name: str) -> None:
     home.disk.discard(f"{home.state_folder}/{name}")
 
 
-class StagedScratchFile(NamedTuple):
+class StagedScratchFile(Record):
     """A scratch file that has been written under a temporary name and not yet renamed into place."""
 
     path: str

@@ -16,6 +16,7 @@ from typing import NamedTuple
 
 from sot_tui.base import paths
 from sot_tui.base.jsonline import get_str
+from sot_tui.base.records import Record
 from sot_tui.comm import names
 lazy from sot_tui.comm.home import CommHome
 lazy from sot_tui.comm.registry import Registry
@@ -40,7 +41,7 @@ class SlugProjectMatchKind(Enum):
     NOT_KEYED = "not workspace-keyed"
 
 
-class SelfFileProjectCheckResult(NamedTuple):
+class SelfFileProjectCheckResult(Record):
     """The result of checking that an identity file's name matches the project recorded in the file."""
 
     key: str

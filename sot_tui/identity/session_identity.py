@@ -13,13 +13,13 @@ import stat
 from collections.abc import Mapping
 from contextlib import suppress
 from enum import Enum
-from typing import NamedTuple
 
 from sot_tui.agents.sessions.linked_worktrees import is_claude_worktree_of
 from sot_tui.base import real_paths
 from sot_tui.base.disk import read_first_bytes
 from sot_tui.base.errors import RefusedError, UnreadableError, UsageError, describe_error
 from sot_tui.base.jsonline import get_str
+from sot_tui.base.records import Record
 from sot_tui.comm import names, registry
 from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.comm.registry import Registry, RegistryReadFailed
@@ -36,7 +36,7 @@ NO_ROW = "nopane"
 """Replaces the row id in the self file name of a process outside any row (LAY-15)."""
 
 
-class Project(NamedTuple):
+class Project(Record):
     """The project folder that a session works in."""
 
     folder: str
@@ -47,14 +47,14 @@ class Project(NamedTuple):
     """The project's display name."""
 
 
-class UserIdentityFileAndProject(NamedTuple):
+class UserIdentityFileAndProject(Record):
     """An explicit identity file and project, with which the dashboard acts as the user when it handles mail."""
 
     self_file: str
     project: Project
 
 
-class SelfFile(NamedTuple):
+class SelfFile(Record):
     """The location and contents of a self file: the file that stores a session's address and project."""
 
     path: str
@@ -99,7 +99,7 @@ class HandleOwnerKind(Enum):
     UNREADABLE = "unreadable"
 
 
-class SessionIdentity(NamedTuple):
+class SessionIdentity(Record):
     """Who a process is for messaging: its project, its agent terminal and its address.
 
     If `refusal` is set, the process may not read mail, send mail or update its status.
@@ -159,7 +159,7 @@ def resolve_identity(
     analysis = ancestry.analyze_ancestry(ancestry.read_ancestors(home, home.procs.pid()), self_file.row)
     refusal = analysis.identity_refusal_reason(self_file.row)
     if refusal:
-        return context._replace(refusal=refusal)
+        return context.replace(refusal=refusal)
     try:
         ensure_comm_home(home)
     except OSError as error:
@@ -168,11 +168,11 @@ def resolve_identity(
     started_in = self_file.root or environ.get("SOT_WORKSPACE_ROOT", "")
     if self_file.row and not pin and is_claude_worktree_of(project.root, started_in):
         # An agent keeps its address when Claude Code moves it into a worktree of the project.
-        context = context._replace(project=build_project_for_folder(started_in))
+        context = context.replace(project=build_project_for_folder(started_in))
     elif not joins and _has_left_terminals_project(home, environ, self_file, project):
         own_project = Project(self_file.root, self_file.root, self_file.repo or os.path.basename(self_file.root))
-        context = context._replace(project=own_project, is_outside_project=True)
-    return _add_stored_handle_if_valid(home, environ, context._replace(self_file=self_file), rebind=rebind)
+        context = context.replace(project=own_project, is_outside_project=True)
+    return _add_stored_handle_if_valid(home, environ, context.replace(self_file=self_file), rebind=rebind)
 
 
 def _has_left_terminals_project(
@@ -389,7 +389,7 @@ def _load_self_file(home: CommHome, self_file: SelfFile, raw_host: str, project:
     parsed = _populate_self_file_from_bytes(self_file, data)
     if parsed.root != project.root:
         return self_file
-    return parsed._replace(legacy_path=legacy_path)
+    return parsed.replace(legacy_path=legacy_path)
 
 
 def _read_self_file_bytes(home: CommHome, path: str) -> bytes | None:
@@ -413,9 +413,9 @@ def read_self_file_handle(home: CommHome, path: str) -> str:
 
 def _populate_self_file_from_bytes(self_file: SelfFile, data: bytes) -> SelfFile:
     if is_self_file_damaged(data):
-        return self_file._replace(present=True, damaged=True)
+        return self_file.replace(present=True, damaged=True)
     claim = parse_self_file(data)
-    return self_file._replace(present=True, handle=claim.handle, repo=claim.repo, root=claim.root)
+    return self_file.replace(present=True, handle=claim.handle, repo=claim.repo, root=claim.root)
 
 
 # -- The handle --------------------------------------------------------------------------------------------------------
@@ -436,7 +436,7 @@ def _add_stored_handle_if_valid(
         return context
     if not names.is_file_safe_handle(self_file.handle):
         return _add_warning_to_identity(context, f"self-file {self_file.path} names no valid handle — discarding")
-    context = context._replace(registry_snapshot=registry.read_registry(home))
+    context = context.replace(registry_snapshot=registry.read_registry(home))
     reason = _explain_why_not_this_projects_address(self_file, context.project, context.registry_snapshot)
     if reason:
         return _add_warning_to_identity(context, reason)
@@ -451,15 +451,15 @@ def _add_stored_handle_if_valid(
     if binding is HandleOwnerKind.OTHER and not (rebind and context.row):
         own_row = context.row or "no row id"
         return _add_warning_to_identity(
-            context._replace(held_by_row=row),
+            context.replace(held_by_row=row),
             f"@{self_file.handle} belongs to row {row}; this process carries {own_row}, so it is not this row's inbox",
         )
     if is_taken and binding is not HandleOwnerKind.OTHER:
         return _add_warning_to_identity(
-            context._replace(taken_by_project=owner),
+            context.replace(taken_by_project=owner),
             f"@{self_file.handle} was taken by {owner} — discarding; join again",
         )
-    return context._replace(name=self_file.handle)
+    return context.replace(name=self_file.handle)
 
 
 def _explain_why_not_this_projects_address(
@@ -525,7 +525,7 @@ def _upgrade_legacy_self_file(home: CommHome, context: SessionIdentity) -> Sessi
         return _add_warning_to_identity(
             context, f"the legacy self-file for '{self_file.handle}' could not be completed: {describe_error(error)}"
         )
-    context = context._replace(self_file=self_file._replace(repo=project.repo, root=project.root))
+    context = context.replace(self_file=self_file.replace(repo=project.repo, root=project.root))
     return _add_warning_to_identity(
         context,
         f"self-healed legacy self-file for '{self_file.handle}' (pre-#148 format had no root=) — added "
@@ -534,7 +534,7 @@ def _upgrade_legacy_self_file(home: CommHome, context: SessionIdentity) -> Sessi
 
 
 def _add_warning_to_identity(context: SessionIdentity, line: str) -> SessionIdentity:
-    return context._replace(notes=(*context.notes, f"comm-context: {line}"))
+    return context.replace(notes=(*context.notes, f"comm-context: {line}"))
 
 
 def get_working_folder() -> str:

@@ -13,9 +13,9 @@ ordinary session never gets one that it did not ask for.
 """
 
 from collections.abc import Mapping, Sequence
-from typing import NamedTuple
 
 from sot_tui.base.errors import SotError
+from sot_tui.base.records import Record
 from sot_tui.comm.facts import StatusSubcommand
 from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.identity import entry_updates, joining, scratch, session_identity, turns
@@ -32,7 +32,7 @@ START_SECS = 27.0
 _MAX_JOIN_ATTEMPTS = 5
 
 
-class SessionStartResult(NamedTuple):
+class SessionStartResult(Record):
     handle: str
     """The handle that the session joined as; empty if the join failed."""
     lines: tuple[str, ...]
@@ -45,7 +45,7 @@ class SessionStartResult(NamedTuple):
     """Those of `lines` that say more than whether the session has joined."""
 
 
-class HookJoinResult(NamedTuple):
+class HookJoinResult(Record):
     handle: str
     """Empty if the session takes no part in messaging, or if its join failed."""
     lines: tuple[str, ...] = ()
@@ -77,7 +77,7 @@ def _try_start_session(
     outcome = joining.register_session(home, environ, cwd, JoinRequest(pinned, expertise, resumes=resumes))
     if isinstance(outcome, joining.JoinFailure):
         failure = _make_failed_start_result(context.notes, lines=(*moved_notice, *outcome.notes))
-        return failure._replace(locked_out=outcome.locked_out)
+        return failure.replace(locked_out=outcome.locked_out)
     warnings = (*moved_notice, *outcome.notes)
     lines = (*warnings, *outcome.format_join_output())
     return SessionStartResult(

@@ -9,15 +9,15 @@ agent's session id: nothing is recorded without an id, and another session's rec
 """
 
 import os
-from typing import NamedTuple
 
 from sot_tui.base.clock import format_timestamp, has_timestamp_format
+from sot_tui.base.records import Record
 from sot_tui.identity import scratch
 lazy from sot_tui.comm.home import CommHome
 lazy from sot_tui.identity.session_identity import SelfFile
 
 
-class RunningTurn(NamedTuple):
+class RunningTurn(Record):
     origin: str
     """Who started the turn: `user` or `machine`."""
     since: str

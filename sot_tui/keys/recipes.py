@@ -1,9 +1,9 @@
 """Common wishes that have no key of their own, and how each is met. A search in the palette or the help finds them."""
 
-from typing import NamedTuple
+from sot_tui.base.records import Record
 
 
-class Recipe(NamedTuple):
+class Recipe(Record):
     name: str
     first_step: str
     """The list's action to begin with."""

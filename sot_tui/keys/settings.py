@@ -11,6 +11,7 @@ from itertools import combinations
 from typing import NamedTuple
 
 from sot_tui.base import config
+from sot_tui.base.records import Record
 from sot_tui.keys import contexts, names, table
 from sot_tui.keys.contexts import KeyContext
 from sot_tui.keys.keymap import Keymap, get_default_keys, list_active_actions
@@ -26,7 +27,7 @@ class _InvalidKeySettingError(ValueError):
     """An entry of `[keys]` cannot be used. The message says why."""
 
 
-class _KeyBindingSetting(NamedTuple):
+class _KeyBindingSetting(Record):
     """One valid entry of the `[keys]` settings: its TOML path, and the keys that it assigns to each action."""
 
     path: tuple[str, ...]
@@ -231,7 +232,7 @@ def _keep_screens_own_default(conflict: _KeyConflict) -> _KeyBindingSetting | No
     keys = entry.keys[loser]
     position = keys.index(key)
     replaced = (*keys[:position], *get_default_keys(loser), *keys[position + 1 :])
-    return entry._replace(keys={**entry.keys, loser: tuple(dict.fromkeys(replaced))})
+    return entry.replace(keys={**entry.keys, loser: tuple(dict.fromkeys(replaced))})
 
 
 def _suggest_screen_specific_section(entry: _KeyBindingSetting, conflicting: UserAction) -> str:

@@ -6,12 +6,11 @@ disagree. Each action is implemented on its screen as `action_<name>`. It runs o
 settings, so never change one.
 """
 
-from typing import NamedTuple
-
+from sot_tui.base.records import Record
 from sot_tui.keys.contexts import KeyContext
 
 
-class UserAction(NamedTuple):
+class UserAction(Record):
     """An action that the user can run in one key context (a screen or input mode), with its keys and help text."""
 
     where: KeyContext
@@ -927,7 +926,7 @@ _ACTIONS = (
 KEYS_WITHOUT_FN = {"pageup": "ctrl+b", "pagedown": "ctrl+f", "f1": "ctrl+g"}
 """A second key for each key that needs fn on a laptop. It is added wherever the first is bound."""
 TABLE = tuple(
-    action._replace(keys=(*action.keys, *(KEYS_WITHOUT_FN[key] for key in action.keys if key in KEYS_WITHOUT_FN)))
+    action.replace(keys=(*action.keys, *(KEYS_WITHOUT_FN[key] for key in action.keys if key in KEYS_WITHOUT_FN)))
     for action in _ACTIONS
 )
 """Every action, the most used first. That is the order of a key line, except as `keys/everyday.py` says."""

@@ -12,11 +12,12 @@ A killed step runs again, and all of them do if that file is lost. So a step mus
 import os
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
-from typing import Any, NamedTuple
+from typing import Any
 
 from sot_tui.base import jsonline, paths
 from sot_tui.base.clock import Clock, format_timestamp
 from sot_tui.base.errors import RefusedError, describe_error
+from sot_tui.base.records import Record
 from sot_tui.migrations.files import BackedUpFiles, write_durably
 lazy from sot_tui.base.disk import Disk
 
@@ -29,7 +30,7 @@ class MigrationError(RefusedError):
     """The data is not in the latest format and could not be brought to it, so it must not be changed."""
 
 
-class Progress(NamedTuple):
+class Progress(Record):
     """What a format file says."""
 
     format: int
@@ -39,7 +40,7 @@ class Progress(NamedTuple):
     """The name of an unfinished migration's backup."""
 
 
-class StoredData(NamedTuple):
+class StoredData(Record):
     """A home, or our data in a repository."""
 
     disk: Disk
@@ -118,7 +119,7 @@ def run_steps[T](
     """
     progress = data.read_progress()
     if repeat_from is not None:
-        progress = progress._replace(done=min(progress.done, repeat_from - 1))
+        progress = progress.replace(done=min(progress.done, repeat_from - 1))
     if progress.done == data.latest:
         return
     migration = _Migration(data, progress)

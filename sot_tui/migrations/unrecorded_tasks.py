@@ -8,9 +8,10 @@ from collections.abc import Mapping
 from typing import NamedTuple
 
 from sot_tui.base import paths
+from sot_tui.base.records import Record
 
 
-class PlannedRun(NamedTuple):
+class PlannedRun(Record):
     """A planned task that has run in a worktree."""
 
     id: str
@@ -27,7 +28,7 @@ class PlannedRun(NamedTuple):
     is_listed: bool
 
 
-class CheckedMerge(NamedTuple):
+class CheckedMerge(Record):
     """A task, planned or not, that was checked and then merged as `commit`."""
 
     folder: str
@@ -38,7 +39,7 @@ class CheckedMerge(NamedTuple):
     cost: float | None
 
 
-class AwaitedWorktree(NamedTuple):
+class AwaitedWorktree(Record):
     """What was last seen in a worktree for whose merge a task or a prompt waited."""
 
     folder: str

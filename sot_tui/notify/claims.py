@@ -8,8 +8,8 @@ The first event for a turn leaves a record (a claim), keyed by agent program, se
 
 from itertools import takewhile
 from threading import Lock
-from typing import NamedTuple
 
+from sot_tui.base.records import Record
 lazy from sot_tui.base.clock import Clock
 lazy from sot_tui.notify.event import NotifyEvent
 
@@ -19,7 +19,7 @@ CAPACITY = 10_000
 """The maximum number of claims (NCL-07)."""
 
 
-class FinishedTurnKey(NamedTuple):
+class FinishedTurnKey(Record):
     """The fields that identify a finished turn, used to avoid sending two pushes for it."""
 
     harness: str
@@ -28,7 +28,7 @@ class FinishedTurnKey(NamedTuple):
     completion_id: str
 
 
-class _TurnPushReservation(NamedTuple):
+class _TurnPushReservation(Record):
     since: float
     token: int
 

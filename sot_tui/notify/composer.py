@@ -13,8 +13,8 @@ import signal
 import subprocess
 from collections.abc import Callable, Mapping
 from contextlib import suppress
-from typing import NamedTuple
 
+from sot_tui.base.records import Record
 from sot_tui.notify import event as events, socket_lines as frames, text
 from sot_tui.notify.decide import BAD_CONFIGURATION, NO_HELPER, GeneratedPushText
 from sot_tui.notify.event import NotifyEvent
@@ -53,7 +53,7 @@ _KEYS = frozenset({"version", "ok", "body"})
 _SECRET_PREFIXES = ("STEWARD_NTFY_", "LISTEN_")
 
 
-class SummaryCommandConfig(NamedTuple):
+class SummaryCommandConfig(Record):
     """Which external program summarises finished turns, and which language model it should use."""
 
     program: str
@@ -62,7 +62,7 @@ class SummaryCommandConfig(NamedTuple):
     thinking: str
 
 
-class GeneratedPushSummary(NamedTuple):
+class GeneratedPushSummary(Record):
     """The push body that the summary program generated, or an error."""
 
     body: str = ""

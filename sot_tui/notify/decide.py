@@ -6,8 +6,8 @@ an active goal, so the user gets one push per finished turn.
 """
 
 import os
-from typing import NamedTuple
 
+from sot_tui.base.records import Record
 from sot_tui.notify import event as events, text
 from sot_tui.notify.event import NotifyEvent
 
@@ -28,7 +28,7 @@ DEFAULT_BODY = "turn complete"
 """The body used when the assistant's last message has no displayable text."""
 
 
-class PushDecision(NamedTuple):
+class PushDecision(Record):
     """Whether to push an event, with the urgency and the reason for the log."""
 
     outcome: str
@@ -37,7 +37,7 @@ class PushDecision(NamedTuple):
     reason: str
 
 
-class PushNotification(NamedTuple):
+class PushNotification(Record):
     """A push notification that is ready to send."""
 
     title: str
@@ -74,7 +74,7 @@ def _describe_input_request(notification_type: str) -> str:
     return "background session needs input" if notification_type == events.NEEDS_INPUT else "elicitation dialog"
 
 
-class GeneratedPushText(NamedTuple):
+class GeneratedPushText(Record):
     """The session label and generated body for a push, with any error from producing them."""
 
     label: str = ""

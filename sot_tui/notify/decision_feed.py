@@ -17,6 +17,7 @@ lazy from datetime import UTC, datetime
 
 from sot_tui.base import jsonline
 from sot_tui.base.errors import UnreadableError
+from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
 from sot_tui.notify import decide, decision_log, engine_pushes
 from sot_tui.notify.decide import NO_COMPOSER, NO_HELPER
@@ -44,7 +45,7 @@ class PushOutcome(Enum):
     OVER_LIMIT = "held back by the limit"
 
 
-class LoggedPushDecision(NamedTuple):
+class LoggedPushDecision(Record):
     """A parsed log entry that says whether an event was pushed, and why."""
 
     outcome: PushOutcome
@@ -114,7 +115,7 @@ def _parse_logged_outcome_and_reason(outcome: str, reason: str) -> tuple[PushOut
     return PushOutcome.SENT, reason
 
 
-class DecisionFeedEntry(NamedTuple):
+class DecisionFeedEntry(Record):
     """A description, for the user, of why one push notification was or was not sent."""
 
     message: str

@@ -7,10 +7,10 @@ cannot be written.
 
 import os
 import time
-from typing import NamedTuple
 
 from sot_tui.base import paths
 from sot_tui.base.jsonline import encode_compact
+from sot_tui.base.records import Record
 lazy from sot_tui.comm.home import CommHome
 lazy from sot_tui.notify import decide, engine_pushes
 lazy from sot_tui.notify.decide import PushNotification
@@ -37,7 +37,7 @@ DRY_RUN = "dry_run"
 """The key that marks every entry of a dry run. It has the same name in the request frame."""
 
 
-class PushSendResult(NamedTuple):
+class PushSendResult(Record):
     """The result of trying to send a push notification."""
 
     delivered: bool
@@ -71,7 +71,7 @@ class PushSendResult(NamedTuple):
         return NOT_SENT
 
 
-class DecisionLogEntry(NamedTuple):
+class DecisionLogEntry(Record):
     """A log entry that records whether an event was pushed, and why."""
 
     outcome: str

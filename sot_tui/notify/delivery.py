@@ -7,8 +7,8 @@ are logged too.
 """
 
 from collections.abc import Callable, Mapping
-from typing import NamedTuple
 
+from sot_tui.base.records import Record
 from sot_tui.notify import decide, decision_log, event as events
 from sot_tui.notify.decide import BAD_CONFIGURATION, NO_COMPOSER, GeneratedPushText, PushDecision, PushNotification
 from sot_tui.notify.decision_log import DRY_RUN_REASON, DecisionLogEntry, PushSendResult
@@ -28,7 +28,7 @@ _SKIPPED = frozenset({DRY_RUN_REASON, NO_IDENTITY})
 _DISABLED = frozenset({NO_COMPOSER, BAD_CONFIGURATION})
 
 
-class PushDeliveryContext(NamedTuple):
+class PushDeliveryContext(Record):
     """The settings and callbacks that `push_and_log_event` needs to send and log a push notification."""
 
     home: CommHome
@@ -50,7 +50,7 @@ class PushDeliveryContext(NamedTuple):
     """Returns whether the engine pushes this finished turn itself, with its check."""
 
 
-class NotifyServerDeliverySetup(NamedTuple):
+class NotifyServerDeliverySetup(Record):
     """The objects that the server on the notify socket uses to turn hooks' events into push notifications."""
 
     channel: PushDeliveryContext
@@ -102,7 +102,7 @@ def push_and_log_event(channel: PushDeliveryContext, frame: NotifyRequestFrame) 
     else:
         sent = channel.send(notice)
     entry = _build_log_entry(event, decision, notice, push_text, sent.decision_log_suffix)
-    _log_push_decision(channel, event, entry._replace(dry_run=is_dry))
+    _log_push_decision(channel, event, entry.replace(dry_run=is_dry))
     return sent.delivered or bool(sent.postponed)
 
 

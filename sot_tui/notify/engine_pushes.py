@@ -8,10 +8,13 @@ that arrived before the engine first ran is not pushed. All functions are pure.
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from itertools import starmap
-from typing import Any, NamedTuple
+from typing import Any
+
+from msgspec.structs import asdict
 
 from sot_tui.base.clock import format_age
 from sot_tui.base.json_values import decode_stored
+from sot_tui.base.records import Record
 from sot_tui.comm import frames
 from sot_tui.fleet.values.registry_lock import RegistryLockPhase, RegistryLockState
 from sot_tui.notify import event as events, text
@@ -71,7 +74,7 @@ _HELD_PHASES = frozenset(
 )
 
 
-class InboxLineFingerprint(NamedTuple):
+class InboxLineFingerprint(Record):
     """Identifies an inbox line by number and checksum, since line numbers can be reused."""
 
     line: int
@@ -79,7 +82,7 @@ class InboxLineFingerprint(NamedTuple):
     """`<crc>-<len>` of its bytes."""
 
 
-class ScannedInboxLine(NamedTuple):
+class ScannedInboxLine(Record):
     """A line read from the user's inbox."""
 
     at: InboxLineFingerprint
@@ -88,7 +91,7 @@ class ScannedInboxLine(NamedTuple):
     """Whether the user's cursor has passed it."""
 
 
-class QueuedPush(NamedTuple):
+class QueuedPush(Record):
     """A push notification in the engine's send queue."""
 
     key: str
@@ -109,7 +112,7 @@ class QueuedPush(NamedTuple):
         return PushNotification(self.title, self.body, {NEED: BLOCKED, FINISHED: DONE}.get(self.about, INFO))
 
 
-class PushQueueState(NamedTuple):
+class PushQueueState(Record):
     """The push notifications waiting to be sent, and a record of those already sent."""
 
     mail: Mapping[str, tuple[InboxLineFingerprint, ...]] = {}
@@ -152,11 +155,11 @@ def queue_mail_pushes(
     """
     mail = {**queue.mail, handle: tuple(marks[-MAX_MARKS:])}
     if handle not in queue.mail:
-        return queue._replace(mail=mail)
+        return queue.replace(mail=mail)
     unread = [line for line in new if not line.read and frames.is_message_addressed_to(line.line, handle)]
     known = {push.key for push in queue.waiting}
     pushes = [push for push in _build_mail_pushes(handle, unread, host, now, find_program) if push.key not in known]
-    return queue._replace(mail=mail, waiting=(*queue.waiting, *pushes)[-MAX_QUEUED:])
+    return queue.replace(mail=mail, waiting=(*queue.waiting, *pushes)[-MAX_QUEUED:])
 
 
 def queue_push_if_registry_lock_stuck(
@@ -167,7 +170,7 @@ def queue_push_if_registry_lock_stuck(
     The user is warned only once for each stuck lock.
     """
     if lock.phase is RegistryLockPhase.FREE:
-        return queue._replace(lock="")
+        return queue.replace(lock="")
     key = f"{lock.phase.name}:{lock.record}"
     held = lock.held_seconds(now)
     if lock.phase not in _HELD_PHASES or not lock.is_stuck or held < wedged_s or key == queue.lock:
@@ -184,7 +187,7 @@ def queue_push_if_registry_lock_stuck(
         text.truncate_end(text.strip_markdown(body), text.COMPOSED_BYTES),
         now,
     )
-    return queue._replace(lock=key, waiting=(*queue.waiting, push)[-MAX_QUEUED:])
+    return queue.replace(lock=key, waiting=(*queue.waiting, push)[-MAX_QUEUED:])
 
 
 def queue_pushes_for_waiting_agents(
@@ -197,7 +200,7 @@ def queue_pushes_for_waiting_agents(
     """
     new = [push for push in pushes if push.key not in queue.needs]
     needs = (*(key for key in queue.needs if key not in closed), *(push.key for push in new))[-MAX_NEEDS:]
-    return queue._replace(needs=needs, waiting=(*queue.waiting, *new)[-MAX_QUEUED:])
+    return queue.replace(needs=needs, waiting=(*queue.waiting, *new)[-MAX_QUEUED:])
 
 
 def record_pushed_dialogs(
@@ -211,7 +214,7 @@ def record_pushed_dialogs(
     """
     for push_key, request_key, is_due in dialogs:
         if has_buttons and is_due and push_key not in queue.needs:
-            queue = queue._replace(needs=(*queue.needs, push_key))
+            queue = queue.replace(needs=(*queue.needs, push_key))
         queue = record_shared_causes(queue, [(push_key, request_key)])
     return queue
 
@@ -222,7 +225,7 @@ def record_shared_causes(queue: PushQueueState, groups: Iterable[Sequence[str]])
     for keys in groups:
         if any(key in known for key in keys):
             known = (*known, *(key for key in keys if key not in known))
-    return queue._replace(needs=known[-MAX_NEEDS:])
+    return queue.replace(needs=known[-MAX_NEEDS:])
 
 
 def find_next_due_push(queue: PushQueueState, now: float) -> QueuedPush | None:
@@ -232,7 +235,7 @@ def find_next_due_push(queue: PushQueueState, now: float) -> QueuedPush | None:
 
 def mark_push_as_sending(queue: PushQueueState, push: QueuedPush) -> PushQueueState:
     """Return the push queue with `push` marked as being sent."""
-    return _replace_queued_push(queue, push.key, push._replace(begun=True))
+    return _replace_queued_push(queue, push.key, push.replace(begun=True))
 
 
 def remove_push(queue: PushQueueState, push: QueuedPush) -> PushQueueState:
@@ -245,7 +248,7 @@ def schedule_retry(queue: PushQueueState, push: QueuedPush, now: float) -> PushQ
     if now - push.made >= MAX_AGE_SECS:
         return remove_push(queue, push)
     after = now + compute_retry_delay(push.tries)
-    return _replace_queued_push(queue, push.key, push._replace(begun=False, tries=push.tries + 1, after=after))
+    return _replace_queued_push(queue, push.key, push.replace(begun=False, tries=push.tries + 1, after=after))
 
 
 def compute_retry_delay(tries: int) -> float:
@@ -259,7 +262,7 @@ def drop_interrupted_pushes(queue: PushQueueState) -> tuple[PushQueueState, int]
     Returns the new push queue and the number of pushes dropped.
     """
     remaining = tuple(push for push in queue.waiting if not push.begun)
-    return queue._replace(waiting=remaining), len(queue.waiting) - len(remaining)
+    return queue.replace(waiting=remaining), len(queue.waiting) - len(remaining)
 
 
 def make_placeholder_event_for_log(about: str, key: str) -> NotifyEvent:
@@ -287,7 +290,7 @@ def make_placeholder_event_for_log(about: str, key: str) -> NotifyEvent:
 
 def encode_push_queue_state(queue: PushQueueState) -> dict[str, Any]:
     """Convert the push queue to JSON data. An inbox line's fingerprint is stored as a pair."""
-    return {**queue._asdict(), "waiting": [push._asdict() for push in queue.waiting]}
+    return {**asdict(queue), "waiting": [asdict(push) for push in queue.waiting]}
 
 
 def decode_push_queue_state(data: Any) -> PushQueueState:
@@ -340,4 +343,4 @@ def _name_sender(line: ScannedInboxLine, find_program: Callable[[str], str]) -> 
 
 def _replace_queued_push(queue: PushQueueState, key: str, replacement: QueuedPush | None) -> PushQueueState:
     pushes = (replacement if push.key == key else push for push in queue.waiting)
-    return queue._replace(waiting=tuple(push for push in pushes if push is not None))
+    return queue.replace(waiting=tuple(push for push in pushes if push is not None))

@@ -5,9 +5,10 @@ here when it is built, and when it is encoded for or decoded from the notify soc
 and has only its fourteen fields: no environment, transcript path or raw hook payload.
 """
 
-from typing import Final, NamedTuple
+from typing import Final
 
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.records import Record
 from sot_tui.notify import text
 
 VERSION = 1
@@ -43,7 +44,7 @@ class InvalidNotifyEvent(RefusedError):
         super().__init__("notify: invalid prepared event")
 
 
-class NotifyEvent(NamedTuple):
+class NotifyEvent(Record):
     """An event in an agent's session that may cause a phone notification.
 
     The fields are in the order in which they are sent over the notify socket.

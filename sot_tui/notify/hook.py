@@ -6,9 +6,10 @@ never include the payload. The conversion is chosen by the agent program that se
 """
 
 import json
-from typing import Any, NamedTuple, NoReturn
+from typing import Any, NoReturn
 
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.records import Record
 from sot_tui.notify import event as events, text
 from sot_tui.notify.event import NotifyEvent
 lazy from sot_tui.comm.home import CommHome
@@ -40,7 +41,7 @@ class InvalidHookPayload(RefusedError):
     """A hook's payload is invalid. The message names only the broken rule."""
 
 
-class NotifyHookPayload(NamedTuple):
+class NotifyHookPayload(Record):
     """A hook's parsed input. Lengths and control characters have not been checked yet."""
 
     harness: str

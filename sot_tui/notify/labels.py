@@ -16,11 +16,13 @@ import os
 import re
 import stat
 from threading import Lock
-from typing import NamedTuple
+
+from msgspec.structs import asdict
 
 from sot_tui.base import jsonline, paths
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.json_values import JsonDecodingError, decode_value
+from sot_tui.base.records import Record
 from sot_tui.notify import event as events, text
 from sot_tui.notify.event import NotifyEvent
 lazy from sot_tui.comm.home import CommHome
@@ -73,7 +75,7 @@ class SessionLabelStoreError(RefusedError):
         super().__init__("labels unavailable")
 
 
-class SessionLabelRecord(NamedTuple):
+class SessionLabelRecord(Record):
     """The stored title of a session's push notifications. Its fields are declared in the order saved."""
 
     version: int
@@ -91,7 +93,7 @@ class SessionLabelRecord(NamedTuple):
     """A hash of the last attempt's input, so that the same text is not tried twice."""
 
 
-class SessionLabelUpdatePlan(NamedTuple):
+class SessionLabelUpdatePlan(Record):
     """A session's current label, and whether to generate a new one."""
 
     label: str = ""
@@ -175,11 +177,11 @@ class SessionLabelStore:
                 raise SessionLabelStoreError
             is_due = not label or count - previous.last_successful_refresh_exchange >= REFRESH_AFTER
             refresh = is_due and fingerprint != previous.last_attempted_material_fingerprint
-            record = previous._replace(
+            record = previous.replace(
                 source_generation=count, latest_completion_id=event.completion_id, exchange_count=count
             )
             if refresh:
-                record = record._replace(last_attempted_material_fingerprint=fingerprint)
+                record = record.replace(last_attempted_material_fingerprint=fingerprint)
             self._write_record(record)
             return SessionLabelUpdatePlan(label, refresh, record)
 
@@ -198,7 +200,7 @@ class SessionLabelStore:
             turn = (planned.source_generation, planned.latest_completion_id)
             if current is not None and (current.source_generation, current.latest_completion_id) == turn:
                 self._write_record(
-                    current._replace(label=label, last_successful_refresh_exchange=planned.exchange_count)
+                    current.replace(label=label, last_successful_refresh_exchange=planned.exchange_count)
                 )
         return label
 
@@ -206,7 +208,7 @@ class SessionLabelStore:
         disk = self._home.disk
         procs = self._home.procs
         folder = f"{self._state_dir}/{FOLDER}"
-        data = jsonline.encode_compact(record._asdict()).encode()
+        data = jsonline.encode_compact(asdict(record)).encode()
         try:
             paths.make_folder(disk, folder)
             if not _has_private_label_folder(self._home, self._state_dir, folder):

@@ -9,10 +9,10 @@ import socket
 import stat
 from collections.abc import Mapping
 from contextlib import suppress
-from typing import NamedTuple
 
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.records import Record
 lazy from sot_tui.comm.home import CommHome
 
 MAX_CONNECTIONS = 256
@@ -24,7 +24,7 @@ _RECORD_BYTES = 256
 """The most bytes read from the lock file. It holds one line: the owner's pid, start time and kind of process."""
 
 
-class NotifySocket(NamedTuple):
+class NotifySocket(Record):
     """The notify daemon's listening socket, with the path and lock to clean up on exit."""
 
     listener: socket.socket
@@ -43,7 +43,7 @@ class NotifySocketInUse(NotifySocketOpenError):
     """Another notify daemon already owns the socket."""
 
 
-class NotifySocketOwner(NamedTuple):
+class NotifySocketOwner(Record):
     """The process that serves the notify socket, as recorded in its lock file."""
 
     pid: int

@@ -8,8 +8,8 @@ status never includes the topic's address, the token or the text of a push.
 import os
 from collections.abc import Mapping
 from contextlib import suppress
-from typing import NamedTuple
 
+from sot_tui.base.records import Record
 from sot_tui.notify import (
     decision_feed,
     decision_log,
@@ -29,7 +29,7 @@ _PUSH_OUTCOMES = frozenset({PushOutcome.SENT, PushOutcome.FAILED, PushOutcome.HE
 """The outcomes that count as a push, unlike dry runs and silent events."""
 
 
-class LastPushResult(NamedTuple):
+class LastPushResult(Record):
     """The result of the most recent push notification, as read from the log of push decisions."""
 
     at: str
@@ -48,7 +48,7 @@ class LastPushResult(NamedTuple):
         return self.reason.partition(decision_log.CAUSE_PREFIX)[2]
 
 
-class PhonePushStatus(NamedTuple):
+class PhonePushStatus(Record):
     """The state of phone notifications on this machine."""
 
     sender: bool

@@ -12,11 +12,13 @@ import os
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
-from typing import NamedTuple
+
+from msgspec.structs import asdict
 
 from sot_tui.base import config, jsonline, paths
 from sot_tui.base.config import Config
 from sot_tui.base.plurals import pluralize
+from sot_tui.base.records import Record
 from sot_tui.notify import decision_log, text
 from sot_tui.notify.decide import BLOCKED, DONE, INFO, PushNotification
 from sot_tui.notify.decision_log import PushSendResult
@@ -42,7 +44,7 @@ RELEASE_SECS = 15.0
 _WAIT_POLL_SECS = 0.05
 
 
-class QuietHours(NamedTuple):
+class QuietHours(Record):
     """The user's quiet hours, in minutes since midnight."""
 
     start: int
@@ -95,7 +97,7 @@ def build_digest_of_held_pushes(held: Sequence[PushNotification], host: str, rea
     return PushNotification(f"{count} held back {reason or 'in quiet hours'} · {host}", "\n".join(lines), urgency)
 
 
-class DigestSendResult(NamedTuple):
+class DigestSendResult(Record):
     """The result of sending a digest of held pushes."""
 
     push_count: int
@@ -135,7 +137,7 @@ class HeldPushQueue:
 
     def queue_for_digest(self, notice: PushNotification) -> bool:
         """Queue a push for the digest. Return whether that succeeded."""
-        line = jsonline.encode_compact(notice._asdict()).encode("utf-8", "replace")
+        line = jsonline.encode_compact(asdict(notice)).encode("utf-8", "replace")
         try:
             paths.make_folder(self._home.disk, self._state_dir)
             with self._try_lock(WAIT_SECS) as is_locked:

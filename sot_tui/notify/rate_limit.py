@@ -6,12 +6,14 @@ process only.
 """
 
 from contextlib import suppress
-from typing import NamedTuple
 lazy from email.utils import parsedate_to_datetime
 lazy from zlib import crc32
 
+from msgspec.structs import asdict
+
 from sot_tui.base.clock import format_age
 from sot_tui.base.json_file import JsonFile, stored_as
+from sot_tui.base.records import Record
 lazy from sot_tui.comm.home import CommHome
 lazy from sot_tui.notify.settings import PushTarget
 
@@ -20,7 +22,7 @@ PAUSES = (5.0, 30.0, 120.0, 600.0, 1800.0, 3600.0)
 LIMITED = "the push server's limit is reached (HTTP 429; ntfy.sh has a daily limit of 250 messages, and 60 at once)"
 
 
-class RateLimitPause(NamedTuple):
+class RateLimitPause(Record):
     """When pushes may resume after HTTP 429, and the number of consecutive refusals."""
 
     until: float = 0.0
@@ -68,7 +70,7 @@ class RateLimitFile:
     def write(self, pause: RateLimitPause) -> bool:
         """Save the rate limit pause for other processes to read. Return whether that succeeded."""
         with suppress(OSError):
-            self._file.write(pause._asdict())
+            self._file.write(asdict(pause))
             return True
         return False
 

@@ -8,11 +8,13 @@ are never stored.
 from collections.abc import Mapping
 from contextlib import suppress
 from enum import Enum
-from typing import NamedTuple
 lazy from hashlib import sha256
+
+from msgspec.structs import asdict
 
 from sot_tui.base import paths
 from sot_tui.base.json_file import JsonFile, stored_as
+from sot_tui.base.records import Record
 from sot_tui.notify import settings
 from sot_tui.notify.settings import PushTarget
 lazy from sot_tui.comm.home import CommHome
@@ -36,7 +38,7 @@ class PushTopicMatch(Enum):
     """The process has a topic, but this environment has none."""
 
 
-class PushSenderProcess(NamedTuple):
+class PushSenderProcess(Record):
     """A running engine or `notifyd` that is responsible for sending pushes."""
 
     pid: int
@@ -49,7 +51,7 @@ class PushSenderProcess(NamedTuple):
     """Whether a service manager started it."""
 
 
-class _SenderRecord(NamedTuple):
+class _SenderRecord(Record):
     pid: int
     start: str
     what: str
@@ -100,7 +102,7 @@ def _write_sender_record(
     record = _SenderRecord(pid, start, process_kind, mark, paths.settings_file(environ), managed)
     file = JsonFile(home.disk, path, _RECORD_BYTES)
     if file.read_or_default(stored_as(_SenderRecord), None) != record:
-        file.write(record._asdict())
+        file.write(asdict(record))
 
 
 def _read_sender_record(

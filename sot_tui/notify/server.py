@@ -15,9 +15,9 @@ from collections.abc import Callable
 from contextlib import suppress
 from itertools import takewhile
 from threading import Lock, Thread, current_thread
-from typing import NamedTuple
 
 from sot_tui.base import peers
+from sot_tui.base.records import Record
 from sot_tui.notify import claims as all_claims, decide, delivery, event as events, socket_lines as frames
 from sot_tui.notify.claims import FinishedTurnKey
 from sot_tui.notify.delivery import PushDeliveryContext
@@ -64,7 +64,7 @@ class _IncomingRequest:
         return None
 
 
-class _EventAwaitingPush(NamedTuple):
+class _EventAwaitingPush(Record):
     """An event that the server has acknowledged but not pushed yet.
 
     For a finished turn, `key` and `token` identify its record in `PushedTurnRegistry`, which prevents duplicate pushes.

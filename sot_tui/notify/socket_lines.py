@@ -10,10 +10,13 @@ the event itself, exactly once (NAK-09). There are no retries.
 """
 
 import socket
-from typing import Any, NamedTuple
+from typing import Any
+
+from msgspec.structs import asdict
 
 from sot_tui.base import jsonline, peers
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.records import Record
 from sot_tui.notify import event as events
 from sot_tui.notify.event import NotifyEvent
 lazy from sot_tui.base.clock import Clock
@@ -27,7 +30,7 @@ DUPLICATE = "duplicate"
 REJECTED = "rejected"
 
 _STATUSES = (ACCEPTED, DUPLICATE, REJECTED)
-_EVENT_KEYS = frozenset(NotifyEvent._fields)
+_EVENT_KEYS = frozenset(NotifyEvent.__struct_fields__)
 _KEYS = frozenset({"event", "workspace"})
 _DRY_RUN = "dry_run"
 BUDGET_SECS = 0.25
@@ -48,7 +51,7 @@ class InvalidAck(RefusedError):
         super().__init__("notify: invalid ack")
 
 
-class NotifyRequestFrame(NamedTuple):
+class NotifyRequestFrame(Record):
     """A request to the notify daemon to deliver one event."""
 
     event: NotifyEvent
@@ -74,7 +77,7 @@ def decode_request_frame(line: bytes) -> NotifyRequestFrame:
 def encode_request_frame(frame: NotifyRequestFrame) -> bytes:
     """Encode a request as a JSON line. Raises InvalidNotifyRequest if the daemon would reject it."""
     _validate_frame(frame)
-    fields: dict[str, object] = {"event": frame.event._asdict(), "workspace": frame.workspace}
+    fields: dict[str, object] = {"event": asdict(frame.event), "workspace": frame.workspace}
     if frame.dry_run:
         fields[_DRY_RUN] = True
     line = _encode_json_line(fields)

@@ -9,9 +9,10 @@ import json
 import os
 import re
 from collections.abc import Iterator
-from typing import Any, NamedTuple
+from typing import Any
 
 from sot_tui.agents.transcripts import senders
+from sot_tui.base.records import Record
 from sot_tui.notify import event as events, text
 lazy from sot_tui.comm.home import CommHome
 
@@ -29,7 +30,7 @@ _REMINDER = re.compile(r"<system-reminder>.*?</system-reminder>", re.DOTALL)
 """Text that the agent adds to a prompt: `<system-reminder>...</system-reminder>`."""
 
 
-class TranscriptScanResult(NamedTuple):
+class TranscriptScanResult(Record):
     """What a transcript scan found: whether a goal is active, the last response's id, and the latest messages."""
 
     goal_active: bool = False

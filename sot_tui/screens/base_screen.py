@@ -268,7 +268,7 @@ class BaseScreen[T](PatchedScreen[T]):
             first = {name: rank for rank, name in enumerate(dict.fromkeys(self.list_most_useful_actions()))}
             shown.sort(key=lambda action: first.get(action.name, len(first)))
             line.show_hints(
-                (action._replace(label=self.get_key_hint_label(action)) for action in shown),
+                (action.replace(label=self.get_key_hint_label(action)) for action in shown),
                 () if self.get_text_field_key_context() else self.get_key_hints_to_show_first(),
             )
 

@@ -5,11 +5,11 @@ import shutil
 import sys
 from collections.abc import Mapping
 from contextlib import suppress
-from typing import NamedTuple
 
 from sot_tui.agents.prompts.attachments import detect_image_suffix
 from sot_tui.base import runner
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.records import Record
 
 READ_SECS = 5.0
 WRITE_SECS = 5.0
@@ -20,7 +20,7 @@ _READERS = {
 }
 
 
-class ClipboardWriter(NamedTuple):
+class ClipboardWriter(Record):
     """A program that puts its input on the clipboard."""
 
     command: tuple[str, ...]

@@ -8,12 +8,12 @@ import asyncio
 import os
 import shutil
 from collections.abc import Callable, Mapping
-from typing import NamedTuple
 
 from textual.app import App
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.plurals import pluralize
+from sot_tui.base.records import Record
 from sot_tui.engine.client import CommandOutcome
 from sot_tui.screens import clipboard
 from sot_tui.setup import tmux_clipboard
@@ -23,7 +23,7 @@ _CLIENT_VARIABLES = ("SSH_CONNECTION", "DISPLAY", "WAYLAND_DISPLAY", "XAUTHORITY
 """These say where the user sits. Inside tmux, ours date from when the pane was opened."""
 
 
-class CopyResult(NamedTuple):
+class CopyResult(Record):
     """How far a text got. By default, it was only sent to the terminal."""
 
     is_on_clipboard: bool = False
@@ -48,7 +48,7 @@ class CopyResult(NamedTuple):
         return CommandOutcome(succeeded=True, message=message)
 
 
-class _CopyRequest(NamedTuple):
+class _CopyRequest(Record):
     text: str
     what: str
     report: Callable[[CommandOutcome], None]
@@ -98,15 +98,15 @@ def _deliver(text: str, environ: Mapping[str, str]) -> CopyResult:
     if not _is_in_tmux(environ):
         result = _write_to_clipboard(text, environ)
         if environ.get("STY") and not result.error:
-            return result._replace(error="GNU screen does not pass it on to your terminal")
+            return result.replace(error="GNU screen does not pass it on to your terminal")
         return result
     try:
         tmux = tmux_clipboard.query_tmux(environ)
         if not tmux.accepts_osc_52:
             tmux_clipboard.load_buffer(tmux, text, environ)
     except RefusedError as refused:
-        return _write_to_clipboard(text, environ)._replace(error=refused.message)
-    return _write_to_clipboard(text, _follow_attached_client(tmux, environ))._replace(tmux=tmux)
+        return _write_to_clipboard(text, environ).replace(error=refused.message)
+    return _write_to_clipboard(text, _follow_attached_client(tmux, environ)).replace(tmux=tmux)
 
 
 def _follow_attached_client(tmux: EnclosingTmux, environ: Mapping[str, str]) -> dict[str, str]:

@@ -5,12 +5,12 @@ its length proves nothing. Instead, the last event read is requested again, to s
 """
 
 from collections.abc import Sequence
-from typing import NamedTuple
 
+from sot_tui.base.records import Record
 from sot_tui.engine.client import EngineClient, EventLogEntry, ReadEventLog
 
 
-class NewLogEvents(NamedTuple):
+class NewLogEvents(Record):
     """The events added to the log since the previous read."""
 
     lines: Sequence[EventLogEntry]

@@ -5,14 +5,13 @@ inspected, never acquired, so this screen blocks nobody. Only the registry lock 
 be cleared here. The kernel releases an inbox lock when its holder exits.
 """
 
-from typing import NamedTuple
-
 from textual import on, work
 from textual.containers import VerticalScroll
 from textual.content import Content
 lazy from textual.app import ComposeResult
 
 from sot_tui.base.clock import format_age
+from sot_tui.base.records import Record
 from sot_tui.engine.client import InspectAllLocks, RegistryAndInboxLockStates
 from sot_tui.fleet import proc_locks
 from sot_tui.fleet.values.registry_lock import RegistryLockPhase, RegistryLockState
@@ -39,7 +38,7 @@ _MAX_DETAIL_LINES = 6
 _NO_TRACE = "Unknown; this lock keeps no record of that"
 
 
-class LockListEntry(NamedTuple):
+class LockListEntry(Record):
     """The columns and detail fields of one entry in the list of locks."""
 
     symbol: str

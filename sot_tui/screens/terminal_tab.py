@@ -6,9 +6,9 @@ Terminals that do not support the report ignore it, so it is sent without checki
 
 import base64
 from collections.abc import Callable, Mapping
-from typing import NamedTuple
 
 from sot_tui.agents import report
+from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
 from sot_tui.fleet import overview
 from sot_tui.fleet.status.attention import AttentionReason
@@ -21,7 +21,7 @@ _PUSH_TITLES = "\x1b[22;0t"
 _POP_TITLES = "\x1b[23;0t"
 
 
-class TabStatusReport(NamedTuple):
+class TabStatusReport(Record):
     """A status for the terminal to show on its tab, sent with the escape sequence OSC 7501."""
 
     state: str
@@ -31,7 +31,7 @@ class TabStatusReport(NamedTuple):
 NO_STATUS = TabStatusReport("clear")
 
 
-class TabTitleAndStatus(NamedTuple):
+class TabTitleAndStatus(Record):
     """The title and status to show on the terminal's tab."""
 
     title: str = ""

@@ -9,10 +9,11 @@ import asyncio
 import operator
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import InitVar, dataclass, field
-from typing import Literal, NamedTuple
+from typing import Literal
 
 lazy from textual.widget import AwaitMount
 
+from sot_tui.base.records import Record
 from sot_tui.engine.client import Command, CommandOutcome, EngineClient, MarkTurnSeen, SnoozeWaitingAgent
 from sot_tui.fleet import labels, overview
 from sot_tui.fleet.machine_keys import prefix_key_with_machine, split_machine_and_key
@@ -40,7 +41,7 @@ SharedScreen = Literal["lock_recovery", "drafts", "new_message", "broadcast"]
 import them without a cycle."""
 
 
-class GivenAnswer(NamedTuple):
+class GivenAnswer(Record):
     """Records that the user has answered a blocked agent."""
 
     statement: object
@@ -48,7 +49,7 @@ class GivenAnswer(NamedTuple):
     at: float
 
 
-class _UnsavedMarks(NamedTuple):
+class _UnsavedMarks(Record):
     key: str
     values: dict[str, object]
 
@@ -232,7 +233,7 @@ class DashboardState:
                 error = await asyncio.to_thread(file.update_preferences, oldest.key, oldest.values)
                 if error:
                     if error != self.marks.error:  # each sync tries again, so report an error only once
-                        self.marks = self.marks._replace(error=error)
+                        self.marks = self.marks.replace(error=error)
                         self.local.show_error(f"Not saved: {error}")
                     return
                 del self._unsaved[0]

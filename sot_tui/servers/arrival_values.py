@@ -1,12 +1,11 @@
 """What the user is shown of a server's work before it lands."""
 
-from typing import NamedTuple
-
+from sot_tui.base.records import Record
 from sot_tui.git.reviews.values import FileDiff
 from sot_tui.git.untrusted.values import Remedy
 
 
-class Arrival(NamedTuple):
+class Arrival(Record):
     """A fetched landing, as computed at home."""
 
     title: str

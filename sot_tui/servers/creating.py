@@ -93,7 +93,7 @@ def save_copied_file(folder: str, name: str, data: bytes) -> None:
     with tempfile.NamedTemporaryFile(dir=f"{folder}/.git", delete=False) as draft:
         draft.write(data)
     os.replace(draft.name, path)
-    copies.write_copy(f"{folder}/.git", copy._replace(files={**copy.files, name: digest}))
+    copies.write_copy(f"{folder}/.git", copy.replace(files={**copy.files, name: digest}))
 
 
 def save_phone_address(home: CommHome, environ: Mapping[str, str], folder: str, address: str) -> None:
@@ -103,4 +103,4 @@ def save_phone_address(home: CommHome, environ: Mapping[str, str], folder: str, 
     if push_settings.read_push_target(home, environ) is None:
         copy = require_copy(folder)
         push_settings.save_topic(home, environ, address)
-        copies.write_copy(f"{folder}/.git", copy._replace(phone=digest_file(paths.ntfy_url_file_path(environ))))
+        copies.write_copy(f"{folder}/.git", copy.replace(phone=digest_file(paths.ntfy_url_file_path(environ))))

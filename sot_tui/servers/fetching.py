@@ -81,7 +81,7 @@ class FetchedOffer:
         title = f"Land the work from {self._server.name} on {kind}{self._branch}"
         weaker = plan_warnings.list_weaker_guards(self._server, self._link)
         arrived = arrival.describe_arrival(self._project, title, offer, state, weaker)
-        return arrived._replace(facts=(*self._describe_hooks(), *self._describe_start(), *arrived.facts))
+        return arrived.replace(facts=(*self._describe_hooks(), *self._describe_start(), *arrived.facts))
 
     def land(self, shown_commit: str) -> str:
         """Move the branch to the commit that the user was shown, and return a sentence."""
@@ -168,7 +168,7 @@ class FetchedOffer:
         state = moving.inspect_checkout(self._context, self._project, self._branch, self._offer, is_new=is_new)
         if not (state.blocker or is_new) and self._has_hooks_to_run() and not self._work.can_be_checked_out():
             blocker = "Your hooks cannot judge this work, since git would run its code when it checks the files out"
-            return state._replace(blocker=blocker, remedy=Remedy.NEW_BRANCH)
+            return state.replace(blocker=blocker, remedy=Remedy.NEW_BRANCH)
         return state
 
     def _require_movable_branch(self) -> targets.TargetCheckout:

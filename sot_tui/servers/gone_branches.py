@@ -9,10 +9,9 @@ The user may have renamed it, or deleted it, merged or not. For example, `featur
 On a new branch, T lands on top of F. On `main` it must land without F.
 """
 
-from typing import NamedTuple
-
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.plurals import pluralize
+from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
 from sot_tui.git import git, worktrees
 from sot_tui.git.branches import refs
@@ -23,7 +22,7 @@ lazy from sot_tui.servers.links import Link
 _MAX_TARGETS = 200
 
 
-class SentBranch(NamedTuple):
+class SentBranch(Record):
     """A branch that a copy was sent, as it is here now."""
 
     name: str

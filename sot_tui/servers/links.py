@@ -7,19 +7,19 @@ A link outlasts `machine remove`, so that its work can be fetched if the machine
 import os
 from collections.abc import Callable, Mapping
 from types import MappingProxyType
-from typing import NamedTuple
 
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
 from sot_tui.base.json_file import JsonFile, stored_as
 from sot_tui.base.json_values import encode_value
+from sot_tui.base.records import Record
 from sot_tui.client.machines import stored
 from sot_tui.client.machines.stored import RemoteMachine
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.servers.values import Secrets
 
 
-class Link(NamedTuple):
+class Link(Record):
     """One project's copy on one machine."""
 
     project: str
@@ -53,7 +53,7 @@ def _list_machines(environ: Mapping[str, str]) -> tuple[RemoteMachine, ...]:
 
 def _follow_rename(environ: Mapping[str, str], link: Link) -> Link:
     names = [machine.name for machine in _list_machines(environ) if machine.target == link.ssh_target]
-    return link._replace(machine=names[0]) if names else link
+    return link.replace(machine=names[0]) if names else link
 
 
 def read_links(environ: Mapping[str, str]) -> tuple[Link, ...]:

@@ -30,7 +30,7 @@ def remember_copy(link: Link, survey: Survey) -> None:
     machine = links.find_present_machine(os.environ, link.machine)
     ssh_target = machine.target if machine else link.ssh_target
     owner = _identify_owner(survey)
-    links.update_link(os.environ, link, lambda old: old._replace(ssh_target=ssh_target, owner=old.owner or owner))
+    links.update_link(os.environ, link, lambda old: old.replace(ssh_target=ssh_target, owner=old.owner or owner))
 
 
 def is_copy_of_another_project(link: Link, survey: Survey) -> bool:

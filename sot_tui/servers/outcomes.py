@@ -48,7 +48,7 @@ def record_server_tasks(link: Link, tasks: Iterable[ServerTask]) -> None:
             if task.outcome is not Outcome.LANDED:
                 changed.append(record)
             elif task.result and git.is_known_ancestor(link.project, task.result, f"refs/heads/{task.target}"):
-                changed.append(record._replace(target=task.target.lstrip("-"), commit=task.result, result=task.result))
+                changed.append(record.replace(target=task.target.lstrip("-"), commit=task.result, result=task.result))
         unlisted = [record for record in _select_open_tasks(editor.records) if record.id not in listed]
         cancelled = [record for record in unlisted if find_server_of_task(record) == link.machine]
         editor.save(*changed, deleted=cancelled)
@@ -56,10 +56,10 @@ def record_server_tasks(link: Link, tasks: Iterable[ServerTask]) -> None:
 
 def record_landed_tasks(link: Link, tasks: Iterable[ServerTask], branch: str, commit: str) -> None:
     """Record a landing at once, since the server may not be reached again before the next plan."""
-    landed = (task._replace(outcome=Outcome.LANDED, changed_at=time.time()) for task in tasks)
+    landed = (task.replace(outcome=Outcome.LANDED, changed_at=time.time()) for task in tasks)
     with edit_task_records(git.find_common_git_folder(link.project)) as editor:
         editor.save(
-            *(_build_record(link, task)._replace(target=branch, commit=commit, result=commit) for task in landed)
+            *(_build_record(link, task).replace(target=branch, commit=commit, result=commit) for task in landed)
         )
 
 
@@ -90,4 +90,4 @@ def list_servers_with_open_tasks(common: str) -> list[str]:
 def record_undone_tasks(common: str, commit: str) -> None:
     with edit_task_records(common) as editor:
         undone = (record for record in editor.records if record.machine and record.result == commit)
-        editor.save(*(record._replace(outcome=Outcome.OPEN, commit=None, result=None) for record in undone))
+        editor.save(*(record.replace(outcome=Outcome.OPEN, commit=None, result=None) for record in undone))

@@ -51,7 +51,7 @@ def list_weaker_guards(server: Server, link: Link) -> list[str]:
     survey = server.survey(SurveyQuestion(link.copy, files=files.sendable))
     in_copy = survey.guards
     if survey.offer and survey.offer.check is not None:  # the setting may have changed since
-        in_copy = in_copy._replace(settings=tuple({**dict(in_copy.settings), "check": survey.offer.check}.items()))
+        in_copy = in_copy.replace(settings=tuple({**dict(in_copy.settings), "check": survey.offer.check}.items()))
     weaker = compare_projects(guards.read_own_guards(link.project), in_copy, server.name)
     problems = [warning.problem for warning in weaker]
     lacking = secrets.find_lacking_secrets(server.home, files, survey)._replace(has_phone=False)

@@ -52,7 +52,7 @@ def receive_branch(context: MergeContext, update: BranchUpdate) -> dict[str, str
     with locking.lock_repository(context, common, folder):
         _move_branch(context, update)
         copy = require_copy(folder)
-        copies.write_copy(common, copy._replace(sent={**copy.sent, update.branch: update.commit}))
+        copies.write_copy(common, copy.replace(sent={**copy.sent, update.branch: update.commit}))
         _keep_only_incoming_ref(folder, update.commit)
         offer = offers.read_offers(os.environ).get(folder)
         if offer is None:
@@ -105,7 +105,7 @@ def _delete_files_of_failed_checkout(folder: str, ref: str) -> None:
 
 
 def _move_branch(context: MergeContext, update: BranchUpdate) -> None:
-    folder, branch, commit, *_ = update
+    folder, branch, commit = update.folder, update.branch, update.commit
     git.read_output(folder, "rev-parse", "--verify", f"{commit}^{{commit}}")
     tip = plans.read_branch_tip(folder, branch)
     if tip == commit:
@@ -147,7 +147,7 @@ def _record_landing(context: MergeContext, offer: Offer, branch: str) -> None:
     common = f"{offer.repository}/.git"
     if branch != offer.target:  # home has made a new branch of it
         merges = (merge for merge in records.read_merge_records(context.home, common) if merge.new == offer.new)
-        records.add_merge_records(context.home, common, [merge._replace(target=branch) for merge in merges])
+        records.add_merge_records(context.home, common, [merge.replace(target=branch) for merge in merges])
     for task in filter(_is_as_offered, offer.tasks):
         if task.has_work or task.is_to_be_removed:
             landing = recording.Landing(
@@ -175,4 +175,4 @@ def _clean_up(context: MergeContext, task: OfferedTask, branch: str) -> str:
         return f"Its folder stays: {task.branch} has changed since"
     rows = tuple(occupant for occupant in plan.rows if occupant.row in task.rows)
     options = plans.MergeOptions(plans.MERGE, clean=task.is_to_be_removed)
-    return steps.clean_up_landed_merge(context, plan._replace(rows=rows), options)
+    return steps.clean_up_landed_merge(context, plan.replace(rows=rows), options)

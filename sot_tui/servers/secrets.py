@@ -4,13 +4,13 @@ import base64
 import os
 from contextlib import suppress
 from functools import partial
-from typing import NamedTuple
 lazy from tempfile import TemporaryDirectory
 
 from sot_tui.agents import catalog
 from sot_tui.agents.project_rules import AgentInProject, DeniedFiles
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.json_values import JsonDecodingError, decode_value
+from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
 from sot_tui.git import git, ignored_files
 from sot_tui.notify import settings as push_settings
@@ -26,7 +26,7 @@ MAX_FILES = 20
 """The user is shown every name."""
 
 
-class CopiedFiles(NamedTuple):
+class CopiedFiles(Record):
     """The ignored files that a project copies into its worktrees."""
 
     project: str
@@ -35,7 +35,7 @@ class CopiedFiles(NamedTuple):
     """Links, what is too large or too many, and what would lose a deny rule of the user's."""
 
 
-class _RemovalAnswer(NamedTuple):
+class _RemovalAnswer(Record):
     """The fields of `RemovedSecrets`."""
 
     removed: Secrets
@@ -110,7 +110,7 @@ def send_secrets(server: Server, link: Link, agreed: Secrets) -> str:
     declined = find_lacking_secrets(
         server.home, copied, server.survey(SurveyQuestion(link.copy, files=copied.sendable))
     )
-    links.update_link(os.environ, link, lambda stored: stored._replace(declined_secrets=declined))
+    links.update_link(os.environ, link, lambda stored: stored.replace(declined_secrets=declined))
     return f"Sent {agreed.describe()} to {server.name}" if any(agreed) else ""
 
 

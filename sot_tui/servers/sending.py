@@ -1,10 +1,10 @@
 """At home: sends a branch to a project's copy on a server. Raises SotError or OSError."""
 
 import os
-from typing import NamedTuple
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.plurals import pluralize
+from sot_tui.base.records import Record
 from sot_tui.git import git
 from sot_tui.git.merges import plan as plans, undo
 from sot_tui.servers import gone_branches, links, lost_copies, outcomes, settings
@@ -23,7 +23,7 @@ class DivergedError(RefusedError):
         self.way_on = way_on
 
 
-class ProjectBranch(NamedTuple):
+class ProjectBranch(Record):
     """A local branch that can be sent, and its project's main folder."""
 
     project: str
@@ -89,7 +89,7 @@ def send_branch(server: Server, link: Link, branch: ProjectBranch, *, sets_own_w
 
     def add_branch(stored: Link) -> Link:
         branches = tuple(dict.fromkeys((*stored.branches, branch.name)))
-        return stored._replace(branches=branches, commits={**stored.commits, branch.name: branch.commit})
+        return stored.replace(branches=branches, commits={**stored.commits, branch.name: branch.commit})
 
     before = _survey_branch(server, link, branch, sets_own_work_aside=sets_own_work_aside)
     links.update_link(os.environ, link, add_branch)
@@ -127,7 +127,7 @@ def send_targets(server: Server, link: Link, name: str = "", *, sets_own_work_as
         send_branch(server, link, target, sets_own_work_aside=sets_own_work_aside)
         for base in survey.open_targets:
             if base != name and not gone_branches.is_sent_and_present(link, base):
-                _replace_base(server, link, target._replace(name=base), sets_own_work_aside=sets_own_work_aside)
+                _replace_base(server, link, target.replace(name=base), sets_own_work_aside=sets_own_work_aside)
         return
     if name and not survey.commits:
         raise RefusedError(f"There is no branch {name}. You can put the work on a new one once it has arrived here")

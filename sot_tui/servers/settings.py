@@ -37,7 +37,7 @@ def apply_settings(folder: str, copy: ProjectCopy, sent: dict[str, str]) -> None
         if current != value and not _is_edit(current, copy, key):
             git.read_output(folder, "config", "--local", "--replace-all", "--", key, value)
     if sent != copy.settings:
-        copies.write_copy(f"{folder}/.git", copy._replace(settings=sent))
+        copies.write_copy(f"{folder}/.git", copy.replace(settings=sent))
 
 
 def was_edited_in_copy(folder: str, copy: ProjectCopy, key: str) -> bool:

@@ -66,7 +66,7 @@ def survey_folder(
     if not os.path.lexists(f"{folder}/.git"):
         return survey
     common = git.find_common_git_folder(folder)
-    survey = survey._replace(
+    survey = survey.replace(
         commits=_list_newest_commits(folder, question.branch),
         has_commits=bool(git.read_output(folder, "for-each-ref", "--count=1", "refs/heads")),
         files=tuple(name for name in question.files if os.path.lexists(f"{folder}/{name}")),
@@ -76,10 +76,10 @@ def survey_folder(
     if copy is None:
         return survey
     if question.undo_commit and survey.tip and git.is_known_ancestor(folder, question.undo_commit, survey.tip):
-        survey = survey._replace(undo_blocker=undo.plan_undo(home, folder, occupants, is_for_home=True).blocker)
+        survey = survey.replace(undo_blocker=undo.plan_undo(home, folder, occupants, is_for_home=True).blocker)
     records = judging.read_current_records(common)
     open_targets = {record.target for record in records if record.outcome is Outcome.OPEN}
-    return survey._replace(
+    return survey.replace(
         open_targets=tuple(branch for branch in copy.sent if branch in open_targets or len(copy.sent) == 1),
         sent_files=tuple(
             (name, digest) for name, digest in copy.files.items() if digest_file(f"{folder}/{name}") == digest

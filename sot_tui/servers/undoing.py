@@ -31,14 +31,14 @@ def undo_landing(context: MergeContext, plan: undo.UndoPlan) -> MergeResult:
             result = _undo_here(context, plan)
             if result.ok:
                 sending.send_branch(server, link, sending.find_branch(link.project, record.target))
-                result = result._replace(message=f"{result.message}. Its tasks are back on {link.machine}")
+                result = result.replace(message=f"{result.message}. Its tasks are back on {link.machine}")
             return result
     except (SotError, OSError) as error:
         if result is None:
             message = f"{describe_error(error)}; nothing was undone"
             return MergeResult(ok=False, message=message, failure=MergeFailureReason.ERROR)
         later = f"{record.machine} restores its tasks at your next plan or merge there: {describe_error(error)}"
-        return result._replace(message=f"{result.message}. {later}")
+        return result.replace(message=f"{result.message}. {later}")
 
 
 def _undo_here(context: MergeContext, plan: undo.UndoPlan) -> MergeResult:

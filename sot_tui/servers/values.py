@@ -3,6 +3,7 @@
 from typing import NamedTuple
 
 from sot_tui.base.plurals import pluralize
+from sot_tui.base.records import Record
 from sot_tui.fleet.planned.guards import ProjectGuards
 from sot_tui.git.merges.pending.offers import Offer
 from sot_tui.git.outcomes.task_records import Outcome
@@ -17,7 +18,7 @@ def name_branch_for_own_work(branch: str, tip: str) -> str:
     return f"{branch}-kept-{tip[:7]}"
 
 
-class SurveyQuestion(NamedTuple):
+class SurveyQuestion(Record):
     """What home wants to know about a folder on a server."""
 
     folder: str
@@ -29,7 +30,7 @@ class SurveyQuestion(NamedTuple):
     """The result of a landing that home is about to undo."""
 
 
-class ServerTask(NamedTuple):
+class ServerTask(Record):
     """A planned task of a copy, as home records it."""
 
     id: str
@@ -43,7 +44,7 @@ class ServerTask(NamedTuple):
     result: str | None = None
 
 
-class Survey(NamedTuple):
+class Survey(Record):
     """The server's answer to a `SurveyQuestion`."""
 
     folder: str
@@ -88,7 +89,7 @@ class Survey(NamedTuple):
         return (*self.commits, *self.other_tips)
 
 
-class BranchUpdate(NamedTuple):
+class BranchUpdate(Record):
     """Tells a copy where a branch is at home. Git has brought the commit before."""
 
     folder: str
@@ -110,7 +111,7 @@ class Secrets(NamedTuple):
         return ", ".join((*self.files, *(["your phone's address"] if self.has_phone else [])))
 
 
-class CopyProposal(NamedTuple):
+class CopyProposal(Record):
     """Where a project is on a server, or where it could go."""
 
     folder: str

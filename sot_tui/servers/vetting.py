@@ -77,7 +77,7 @@ class ArrivedWork:
             onto=offer.old,
             checkout=project,
             config=dict(self._config_entries),
-            settings=projects.parse_project_settings(self._config_entries)._replace(setup="", teardown=""),
+            settings=projects.parse_project_settings(self._config_entries).replace(setup="", teardown=""),
             hooks=self._hooks,
             target_tip=offer.old,
             commits=CommitsToMerge(offer.old, offer.old, (), (), behind=0, reverted=0, needs_pull=False),

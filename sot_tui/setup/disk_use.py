@@ -8,10 +8,10 @@ import stat
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from enum import Enum
-from typing import NamedTuple
 
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
+from sot_tui.base.records import Record
 from sot_tui.fleet.reading.stored_terminals import StoredTerminals, read_stored_terminal_ids
 from sot_tui.git import git, side_folders
 from sot_tui.git.merges import locking
@@ -28,7 +28,7 @@ class StoredKind(Enum):
     RECORDING = "recordings"
 
 
-class StoredItem(NamedTuple):
+class StoredItem(Record):
     """A repository's check folder, a worktree's caches, the search index, or a terminal's recordings and notes."""
 
     kind: StoredKind
@@ -60,7 +60,7 @@ def list_stored_items(environ: Mapping[str, str]) -> list[StoredItem]:
     for item in items:
         with _claim(item, terminals) as is_idle:
             pass  # no check should wait while its folder is measured
-        measured.append(item._replace(size=_measure(item.paths), is_idle=is_idle))
+        measured.append(item.replace(size=_measure(item.paths), is_idle=is_idle))
     return measured
 
 

@@ -38,9 +38,9 @@ def annotate_with_missing_setup_step(home: CommHome, environ: Mapping[str, str],
             os.path.realpath(known.folder) == os.path.realpath(target.folder)
             for known in install_targets.list_existing_targets(environ)
         )
-        return session._replace(missing_step=SET_UP) if is_covered else session
+        return session.replace(missing_step=SET_UP) if is_covered else session
     # A session's hooks create its mail signal file when it starts.
-    return session if session.channel == BY_SIGNAL_FILE else session._replace(missing_step=RESTART)
+    return session if session.channel == BY_SIGNAL_FILE else session.replace(missing_step=RESTART)
 
 
 def needs_push_setup(home: CommHome, environ: Mapping[str, str]) -> bool:

@@ -2,7 +2,8 @@
 
 import os
 from collections.abc import Mapping, Sequence
-from typing import NamedTuple
+
+from sot_tui.base.records import Record
 
 _PASSED_ON_VARIABLE = "SOT_SOTD_PASSED_ON"
 """Holds the command that was passed on, so that a wrapper which leads back to us does not loop."""
@@ -10,7 +11,7 @@ _OUR_MARK = b"sot_tui"
 _HEAD_BYTES = 4096
 
 
-class OtherSotd(NamedTuple):
+class OtherSotd(Record):
     """A `sotd` on PATH that is not sot-tui's."""
 
     path: str

@@ -13,6 +13,7 @@ from typing import Any, NamedTuple
 from sot_tui.base import about, paths, program
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.json_file import JsonFile, stored_as
+from sot_tui.base.records import Record
 from sot_tui.hooks import disabled_hooks, hook_entries, install_targets, plugin, settings, skills, status_line
 from sot_tui.hooks.install_targets import InstallTarget
 from sot_tui.hooks.skills import SkillFileState
@@ -45,7 +46,7 @@ class AccountSetupChange(NamedTuple):
         return self.target.agent_and_account_title
 
 
-class AgentSetupPlan(NamedTuple):
+class AgentSetupPlan(Record):
     """The changes that `sot-tui setup` would make to install or uninstall, and the problems found while planning."""
 
     removes: bool
@@ -63,7 +64,7 @@ class AgentSetupPlan(NamedTuple):
         return not self.changes and not self.scripts
 
 
-class SetupResult(NamedTuple):
+class SetupResult(Record):
     """What a setup has changed, the settings backups that it made, its failures, and what the user must still do."""
 
     done: tuple[AccountSetupChange, ...]

@@ -5,10 +5,10 @@ Nothing is created, locked or written. Only this machine's own daemon is contact
 
 import os
 import stat
-from typing import NamedTuple
 
 from sot_tui.base.clock import read_env_seconds
 from sot_tui.base.errors import SotError
+from sot_tui.base.records import Record
 from sot_tui.client import endpoints, links, topology
 from sot_tui.client.endpoints import UnixEndpoint
 from sot_tui.client.links import ExpectedHubLinks, LinkStatus
@@ -24,7 +24,7 @@ DAEMON_TIMEOUT_SECS = 2.0
 """Timeout for a request to the local daemon. A healthy one answers within milliseconds."""
 
 
-class MachineLinksReport(NamedTuple):
+class MachineLinksReport(Record):
     """The connections to other machines that this machine should have, and their current state."""
 
     concern: ExpectedHubLinks
@@ -33,7 +33,7 @@ class MachineLinksReport(NamedTuple):
     """Why the state is unknown. If this is empty and `standing` is None, no daemon is running."""
 
 
-class DurationEnvVariable(NamedTuple):
+class DurationEnvVariable(Record):
     """An environment variable that sets a duration in seconds."""
 
     name: str

@@ -12,12 +12,12 @@ import os
 import stat
 from contextlib import suppress
 from enum import Enum
-from typing import NamedTuple
 
 from sot_tui.base.disk import FOLDER_MODE, read_first_bytes
 from sot_tui.base.errors import RefusedError, UnreadableError, describe_error
 from sot_tui.base.paths import make_folder
 from sot_tui.base.program import CLEAR_PYTHON_VARIABLES
+from sot_tui.base.records import Record
 from sot_tui.comm.home import CommHome, ensure_comm_home
 
 SCRIPTS = {
@@ -82,7 +82,7 @@ _READ_LIMIT = 1 << 16
 """Maximum bytes read from a script, the manifest or VERSION. Real ones are a few lines long."""
 
 
-class ScriptInstallResult(NamedTuple):
+class ScriptInstallResult(Record):
     folder: str
     written: tuple[str, ...]
     """Sorted names of the scripts written; empty if all were up to date."""
@@ -106,7 +106,7 @@ class ScriptsInstallState(Enum):
     UNREAD = "unreadable"
 
 
-class ScriptsInspectionResult(NamedTuple):
+class ScriptsInspectionResult(Record):
     """How the `comm-*.sh` scripts in `bin/` compare with the ones that this version would install."""
 
     state: ScriptsInstallState

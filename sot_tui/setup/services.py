@@ -24,6 +24,7 @@ from sot_tui.base import paths, program, user_input
 from sot_tui.base.disk import FILE_MODE, Disk
 from sot_tui.base.errors import RefusedError, UnreadableError
 from sot_tui.base.program import shell_quote
+from sot_tui.base.records import Record
 lazy from sot_tui.comm.home import CommHome
 
 NAME = "sotd"
@@ -102,7 +103,7 @@ _NOT_OURS = frozenset({ServiceFileState.FOREIGN, ServiceFileState.CHANGED})
 """The states of a file that holds someone else's work."""
 
 
-class ServiceFile(NamedTuple):
+class ServiceFile(Record):
     """The path and expected contents of this user's service file."""
 
     manager: ServiceManager
@@ -129,7 +130,7 @@ class _ServiceEnvironment(NamedTuple):
     """Whether a systemd `EnvironmentFile` may set more variables."""
 
 
-class ServiceFileStatus(NamedTuple):
+class ServiceFileStatus(Record):
     """The service file as it is on disk."""
 
     state: ServiceFileState

@@ -10,10 +10,10 @@ Example:
 import os
 import re
 from collections.abc import Mapping
-from typing import NamedTuple
 
 from sot_tui.base import runner
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.records import Record
 
 TIMEOUT_SECS = 5.0
 _QUERY = ("display-message", "-p", "#{version} #{set-clipboard}", ";", "show-environment")
@@ -21,7 +21,7 @@ _BEFORE_3_2 = re.compile(r"(?:[12]\.\d+|3\.[01])[a-z]?|")
 """The oldest releases print no version."""
 
 
-class EnclosingTmux(NamedTuple):
+class EnclosingTmux(Record):
     version: str
     set_clipboard: str
     """The option's value: `on`, `external` or `off`."""

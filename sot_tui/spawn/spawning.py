@@ -8,13 +8,14 @@ terminals (SUB-12). If the registry is unreadable, the command fails before the 
 import os
 from collections.abc import Callable, Mapping
 from contextlib import suppress
-from typing import Any, NamedTuple
+from typing import Any
 
 from sot_tui.agents import arguments, catalog
 from sot_tui.agents.sessions import handle_links
 from sot_tui.base import real_paths
 from sot_tui.base.clock import format_timestamp, read_env_seconds
 from sot_tui.base.errors import SotError
+from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
 from sot_tui.client import links, topology
 from sot_tui.comm import names, registry
@@ -34,7 +35,7 @@ HANDLE_TAKEN_SUFFIX = "is the handle of another row"
 """The end of the error when a handle is taken, from the daemon and from `spawn` alike."""
 
 
-class SpawnRequest(NamedTuple):
+class SpawnRequest(Record):
     """What the caller of `spawn` asks for. It has not been validated yet."""
 
     folder: str
@@ -51,7 +52,7 @@ class SpawnRequest(NamedTuple):
     """Extra arguments for the agent. If None and the user is spawning, the project's remembered arguments are used."""
 
 
-class TerminalCommandSuccess(NamedTuple):
+class TerminalCommandSuccess(Record):
     """The result of a `spawn`, `despawn` or `probe` command that succeeded."""
 
     message: str
@@ -59,7 +60,7 @@ class TerminalCommandSuccess(NamedTuple):
     """Lines for stderr."""
 
 
-class TerminalCommandFailure(NamedTuple):
+class TerminalCommandFailure(Record):
     """A spawn, despawn or probe that failed completely or in part. The message describes the resulting state."""
 
     message: str
@@ -89,7 +90,7 @@ def spawn_agent(
     try:
         located = _locate_project(home, environ, context, request)
         project = located.project
-        request = request._replace(folder=located.subfolder)
+        request = request.replace(folder=located.subfolder)
         snapshot = registry.read_registry(home)
         if isinstance(snapshot, registry.RegistryReadFailed):
             return TerminalCommandFailure("FAILED: the registry could not be read; nothing was spawned")
@@ -117,7 +118,7 @@ def spawn_agent(
     if context.name:
         registry.update_last_seen(home, context.name)
     return _deliver_task_when_agent_is_ready(
-        daemon._replace(notes=notes), context, plan, row_id, request, non_user_reason=non_user_reason, timeout=timeout
+        daemon.replace(notes=notes), context, plan, row_id, request, non_user_reason=non_user_reason, timeout=timeout
     )
 
 
@@ -209,8 +210,8 @@ def _resolve_agent_arguments(
         remembered = defaults.arguments.get(request.agent)
         if remembered:
             note = f"note: using the remembered arguments {sanitize_line(' '.join(remembered))} (a bare -- clears them)"
-            request = request._replace(arguments=remembered)
-            daemon = daemon._replace(notes=(*daemon.notes, note))
+            request = request.replace(arguments=remembered)
+            daemon = daemon.replace(notes=(*daemon.notes, note))
     agent = catalog.get_agent_definition(request.agent)
     reason = arguments.find_agent_start_argument_error(agent, request.arguments or (), from_user=from_user)
     if reason:
@@ -274,7 +275,7 @@ def explain_unavailable_handle(snapshot: Registry, owners: AddressOwnerLookup, h
     return f"REFUSING: @{handle} has a registry entry, and its owner may be alive; nothing was spawned"
 
 
-class SpawnPlan(NamedTuple):
+class SpawnPlan(Record):
     """The validated project, address and label of a terminal that is about to be created."""
 
     project: Project
@@ -296,7 +297,7 @@ def resolve_folder_unless_project_root(project: Project, folder: str) -> str:
     return "" if real == project.folder else real
 
 
-class _NewAgentProjectLocation(NamedTuple):
+class _NewAgentProjectLocation(Record):
     """The project that a new agent will work in, as the machine that runs the agent sees it."""
 
     project: Project

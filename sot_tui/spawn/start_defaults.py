@@ -8,19 +8,19 @@ import os
 from _thread import allocate_lock
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from typing import NamedTuple
 
 from sot_tui.agents import arguments, catalog
 from sot_tui.base import jsonline, paths
 from sot_tui.base.json_file import JsonFile, stored_as
 from sot_tui.base.json_values import decode_stored_or_none
+from sot_tui.base.records import Record
 lazy from sot_tui.comm.home import CommHome
 
 MAX_PROJECTS = 200
 _WRITE_LOCK = allocate_lock()
 
 
-class LastUsedAgentAndArguments(NamedTuple):
+class LastUsedAgentAndArguments(Record):
     """The agent last started in a project, and the extra arguments last used for each agent."""
 
     agent: str
@@ -63,7 +63,7 @@ def save_start_defaults(
     def change(old: LastUsedAgentAndArguments) -> LastUsedAgentAndArguments:
         if argv is not None:
             old.arguments[agent] = arguments.select_arguments_for_restart(catalog.get_agent_definition(agent), argv)
-        return old._replace(agent=agent, worktree=old.worktree if worktree is None else worktree)
+        return old.replace(agent=agent, worktree=old.worktree if worktree is None else worktree)
 
     _change_project_defaults(home, environ, root, change)
 
@@ -71,18 +71,18 @@ def save_start_defaults(
 def save_sandbox_choice(home: CommHome, environ: Mapping[str, str], root: str, *, is_chosen: bool) -> None:
     """Raises SotError."""
     if read_start_defaults(home, environ, root).sandbox != is_chosen:
-        _change_project_defaults(home, environ, root, lambda old: old._replace(sandbox=is_chosen))
+        _change_project_defaults(home, environ, root, lambda old: old.replace(sandbox=is_chosen))
 
 
 def save_machine_choice(home: CommHome, environ: Mapping[str, str], root: str, machine: str) -> None:
     """Raises SotError."""
     if read_start_defaults(home, environ, root).machine != machine:
-        _change_project_defaults(home, environ, root, lambda old: old._replace(machine=machine))
+        _change_project_defaults(home, environ, root, lambda old: old.replace(machine=machine))
 
 
 def save_passed_trial(home: CommHome, environ: Mapping[str, str], root: str, trial: str) -> None:
     """Raises SotError."""
-    _change_project_defaults(home, environ, root, lambda old: old._replace(passed_trials=(*old.passed_trials, trial)))
+    _change_project_defaults(home, environ, root, lambda old: old.replace(passed_trials=(*old.passed_trials, trial)))
 
 
 def _change_project_defaults(

@@ -9,8 +9,8 @@ revision number. No I/O: the engine's wake service supplies the snapshots and pe
 """
 
 from enum import Enum
-from typing import NamedTuple
 
+from sot_tui.base.records import Record
 from sot_tui.wake import policy
 from sot_tui.wake.policy import (
     UNSEEN,
@@ -33,13 +33,13 @@ SENT_SECS = 1.5
 """Seconds within which Enter must clear the line from the input box. Otherwise a later tick retries Enter."""
 
 
-class WaitAndRecheckStep(NamedTuple):
+class WaitAndRecheckStep(Record):
     """A step in waking an agent: send nothing yet, and check its screen again shortly."""
 
     reason: str
 
 
-class TypeNewMailNoticeStep(NamedTuple):
+class TypeNewMailNoticeStep(Record):
     """A step in waking an agent: type a line that says it has new mail.
 
     The line must not be typed if the screen has changed since `revision`.
@@ -48,13 +48,13 @@ class TypeNewMailNoticeStep(NamedTuple):
     revision: int
 
 
-class PressEnterStep(NamedTuple):
+class PressEnterStep(Record):
     """A step in waking an agent: press Enter, but only if the screen is still at version number `revision`."""
 
     revision: int
 
 
-class EndWakeAttemptStep(NamedTuple):
+class EndWakeAttemptStep(Record):
     """The step that ends an attempt to wake an agent."""
 
     reason: str

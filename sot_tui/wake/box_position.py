@@ -5,9 +5,9 @@ may belong to the box is counted in, so that its text is treated as a draft.
 """
 
 import re
-from typing import NamedTuple
 
 from sot_tui.agents.input_boxes import BARRED, BORDERED, OPEN, InputBoxStyle
+from sot_tui.base.records import Record
 from sot_tui.wake.cells import join_cell_text
 from sot_tui.wake.screen_lines import is_horizontal_rule, read_screen_lines
 lazy from sot_tui.wake.terminal import ScreenSnapshot
@@ -23,7 +23,7 @@ _BAR = "┃"
 _BAR_END = "╹"
 
 
-class InputBox(NamedTuple):
+class InputBox(Record):
     """The position of the text area of an agent's input box on the screen."""
 
     first: int
@@ -105,7 +105,7 @@ def _find_bordered_box(screen: ScreenSnapshot, style: InputBoxStyle) -> InputBox
     if top is None or bottom is None or is_border(cursor):
         return None
     if box := _build_marked_box(screen, style, top + 1, bottom - 1):
-        return box._replace(
+        return box.replace(
             is_scrolled=bool(MORE_LINES.search(lines[top])), has_more_below=bool(MORE_LINES.search(lines[bottom]))
         )
     # A scrolled box shows no prompt symbol. Its margin, and the cursor after the text, distinguish it from a dialog.
@@ -133,7 +133,7 @@ def _find_framed_box(screen: ScreenSnapshot, style: InputBoxStyle) -> InputBox |
         return box
     if box is None and screen.cursor_visible and first < cursor == bottom - 1:
         box = InputBox(top + 1, cursor, 0, screen.columns, is_scrolled=True)
-    return box._replace(right=len(lines[top]) - 1) if box else None
+    return box.replace(right=len(lines[top]) - 1) if box else None
 
 
 def _is_opposite_edge(edge: re.Match[str], top: re.Match[str]) -> bool:
@@ -161,7 +161,7 @@ def _find_borderless_box(screen: ScreenSnapshot, style: InputBoxStyle) -> InputB
     for row in range(screen.cursor_y, -1, -1):
         if _build_marked_box(screen, style, row, last):
             box = _build_marked_box(screen, style, _find_first_marked_row(screen, style, row), last)
-            return box._replace(may_go_on=may_go_on) if box else None
+            return box.replace(may_go_on=may_go_on) if box else None
         if not re.match(style.margin, lines[row]) and not (row and screen.wrapped[row - 1]):
             break
         top = row

@@ -24,9 +24,9 @@ import re
 import textwrap
 from collections.abc import Sequence
 from enum import Enum
-from typing import NamedTuple
 
 from sot_tui.agents.channels.effects import DENY, classify_dialog_option_effect
+from sot_tui.base.records import Record
 from sot_tui.wake import dialog, plain_menus
 from sot_tui.wake.screen_lines import read_screen_lines
 lazy from sot_tui.wake.terminal import ScreenSnapshot
@@ -65,7 +65,7 @@ class OptionSelectionMethod(Enum):
     NAMED = "the key that the dialog names"
 
 
-class ParsedDialog(NamedTuple):
+class ParsedDialog(Record):
     """A dialog's full text and options, and how to select them."""
 
     lines: tuple[str, ...]
@@ -149,13 +149,13 @@ def parse_dialog(screen: ScreenSnapshot) -> ParsedDialog | None:
     if offer is None:
         return None
     if frame.is_horizontal:
-        offer = offer._replace(method=OptionSelectionMethod.RIGHT)
+        offer = offer.replace(method=OptionSelectionMethod.RIGHT)
     cut = frame.partial or any(map(_TRUNCATED.search, frame.lines))
     body = _dedent_and_collapse_blank_lines(frame.lines[: frame.options])
     kind = dialog.classify_dialog(frame)
     if below and _SPACE_TICKS.search(dialog.join_last_paragraph(below)):
-        offer = offer._replace(space_ticks=True)
-    return offer._replace(
+        offer = offer.replace(space_ticks=True)
+    return offer.replace(
         lines=_dedent_and_collapse_blank_lines(frame.lines),
         exact_lines=_dedent(frame.lines) if kind is dialog.DialogKind.PERMISSION else (),
         body=body,
@@ -249,7 +249,7 @@ def _parse_options_without_selection(lines: Sequence[str], columns: int) -> Pars
     marks = {"↑": "❯", "↓": " "}
     as_if_selected = [dialog.ARROW_OPTION.sub(lambda match: f"{match[1]}{marks[match[2]]} ", line) for line in lines]
     offer = _parse_unnumbered_options(as_if_selected, columns)
-    return offer._replace(focused=None) if offer else None
+    return offer.replace(focused=None) if offer else None
 
 
 def _parse_options_from_key_hints(lines: Sequence[str]) -> ParsedDialog | None:

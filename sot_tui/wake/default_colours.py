@@ -1,13 +1,14 @@
 """A terminal's default text and background colours, from which programs choose a light or a dark theme."""
 
 import re
-from typing import NamedTuple
+
+from sot_tui.base.records import Record
 
 THEME_UPDATES = 2031
 """Mode: the program wants to be told when the colours change."""
 
 
-class DefaultColours(NamedTuple):
+class DefaultColours(Record):
     """Each colour is six hexadecimal digits."""
 
     text: str
@@ -15,7 +16,7 @@ class DefaultColours(NamedTuple):
 
     @property
     def is_valid(self) -> bool:
-        return all(re.fullmatch(r"[0-9a-f]{6}", colour) for colour in self)
+        return all(re.fullmatch(r"[0-9a-f]{6}", colour) for colour in (self.text, self.background))
 
     @property
     def is_light(self) -> bool:

@@ -21,10 +21,10 @@ import re
 from collections.abc import Sequence
 from enum import Enum
 from itertools import pairwise
-from typing import NamedTuple
 
 from sot_tui.agents import catalog
 from sot_tui.agents.report import BLOCKED, SCREEN, StatusReport
+from sot_tui.base.records import Record
 from sot_tui.wake.screen_lines import is_horizontal_rule, read_screen_lines
 lazy from sot_tui.wake.terminal import ScreenSnapshot
 
@@ -54,7 +54,7 @@ class DialogKind(Enum):
     """Any other question with numbered answers."""
 
 
-class OpenDialog(NamedTuple):
+class OpenDialog(Record):
     """The kind and title of a dialog that is waiting for the user."""
 
     kind: DialogKind
@@ -66,7 +66,7 @@ class OpenDialog(NamedTuple):
         return StatusReport(BLOCKED, self.line, SCREEN, since, self.kind.value)
 
 
-class DialogDebouncer(NamedTuple):
+class DialogDebouncer(Record):
     """Debounces dialog detection: a change only counts after two consecutive equal reads."""
 
     settled: OpenDialog | None = None
@@ -78,7 +78,7 @@ class DialogDebouncer(NamedTuple):
         return DialogDebouncer(seen if seen == self.last else self.settled, seen)
 
 
-class DialogLines(NamedTuple):
+class DialogLines(Record):
     """A dialog's lines, and the position of its first option."""
 
     lines: tuple[str, ...]
@@ -351,7 +351,7 @@ def _find_dialog_below_transcript(lines: Sequence[str]) -> DialogLines | None:
         return None
     start = below if top is None else top
     # With neither a heading nor a transcript entry above it, the dialog may begin off screen.
-    return _build_numbered_dialog_frame(lines[start:])._replace(partial=top is None and not below)
+    return _build_numbered_dialog_frame(lines[start:]).replace(partial=top is None and not below)
 
 
 def _find_dialog_in_box(lines: Sequence[str]) -> DialogLines | None:
@@ -367,7 +367,7 @@ def _find_dialog_in_box(lines: Sequence[str]) -> DialogLines | None:
     inside = [line[left + 1 :].removesuffix("│").rstrip() for line in lines[top:-1]]
     if not any(match["mark"] for match in map(OPTION.match, inside) if match):
         return None
-    return _build_numbered_dialog_frame(inside)._replace(partial=top == 0)
+    return _build_numbered_dialog_frame(inside).replace(partial=top == 0)
 
 
 def _find_form_between_rules(lines: Sequence[str], columns: int) -> DialogLines | None:
@@ -394,7 +394,7 @@ def _find_dialog_with_left_border(lines: Sequence[str]) -> DialogLines | None:
     if not inside or not _BAR_ENDS.search(inside[-1]):
         return None
     if "ctrl+f " not in inside[-1]:
-        return _build_numbered_dialog_frame(inside)._replace(partial=top == 0)
+        return _build_numbered_dialog_frame(inside).replace(partial=top == 0)
     # A permission dialog is answered with buttons, so any numbered lines in it belong to the command.
     return DialogLines(tuple(inside), len(inside), has_menu=True, partial=top <= 1 or len(lines) - top >= _BAR_LINES)
 

@@ -1,12 +1,12 @@
 """Says whether an agent has taken in its input, and so whether its screen can be believed. No I/O."""
 
-from typing import NamedTuple
+from sot_tui.base.records import Record
 
 NOT_READING = "it is not reading its terminal"
 NOT_SHOWN = "it has not shown what was last typed"
 
 
-class InputIntake(NamedTuple):
+class InputIntake(Record):
     """What a capsule knows of the last input."""
 
     is_reading: bool = True

@@ -2,9 +2,9 @@
 
 import re
 import shlex
-from typing import NamedTuple
 
 from sot_tui.agents.prompts.syntax import begins_with_literal_slash, list_mentions
+from sot_tui.base.records import Record
 lazy from sot_tui.agents.input_boxes import InputBoxStyle
 lazy from sot_tui.agents.prompts.attachments import ExpandedPrompt
 
@@ -16,7 +16,7 @@ class UntypablePrompt(Exception):
     """The agent would not accept this text as a prompt. The message says why."""
 
 
-class PastedPiece(NamedTuple):
+class PastedPiece(Record):
     text: str
     is_image: bool = False
 

@@ -37,7 +37,7 @@ def find_menu(screen: ScreenSnapshot) -> dialog.DialogLines | None:
     has_cursor = screen.cursor_visible and screen.cursor_y < len(lines)
     menu = _find_options_with_pointer(lines, needs_key_hints=has_cursor)
     # A menu that fills the screen may have lost its beginning.
-    return menu._replace(partial=len(lines) >= screen.lines - 1) if menu else None
+    return menu.replace(partial=len(lines) >= screen.lines - 1) if menu else None
 
 
 def _find_framed_menu(screen: ScreenSnapshot, lines: Sequence[str]) -> dialog.DialogLines | None:
@@ -46,7 +46,7 @@ def _find_framed_menu(screen: ScreenSnapshot, lines: Sequence[str]) -> dialog.Di
         top -= 1
     inside = dialog.strip_trailing_blank_lines([line.strip()[1:-1].rstrip() for line in lines[top:-1]])
     menu = _find_options_with_pointer(inside, needs_key_hints=True) or _find_numbered_buttons(screen, inside, top)
-    return menu._replace(partial=top == 0) if menu else None
+    return menu.replace(partial=top == 0) if menu else None
 
 
 def _find_options_with_pointer(shown: Sequence[str], *, needs_key_hints: bool) -> dialog.DialogLines | None:

@@ -12,9 +12,9 @@ Any other agent is held to the same rules. Its definition says what its box and 
 """
 
 from enum import Enum
-from typing import NamedTuple
 
 from sot_tui.agents import abilities, catalog, terminal_status
+from sot_tui.base.records import Record
 from sot_tui.fleet.evidence import derive_state_ignoring_background_tasks
 from sot_tui.fleet.values.states import State
 from sot_tui.wake import dialog, leftovers, prompt
@@ -67,7 +67,7 @@ class WakeAction(Enum):
     NO = "no"
 
 
-class WakeDecision(NamedTuple):
+class WakeDecision(Record):
     """Whether it is safe to type into an agent's terminal right now, and the reason if not."""
 
     action: WakeAction
@@ -77,7 +77,7 @@ class WakeDecision(NamedTuple):
     """Whether the same screen would be accepted after a short wait."""
 
 
-class TerminalObservation(NamedTuple):
+class TerminalObservation(Record):
     """An agent terminal's screen at one point in time, with the state of its input and output."""
 
     screen: ScreenSnapshot
@@ -96,7 +96,7 @@ class TerminalObservation(NamedTuple):
     """Seconds for which the terminal has had no output, and so has shown this very screen."""
 
 
-class AgentStateForWakeDecision(NamedTuple):
+class AgentStateForWakeDecision(Record):
     """The state of an agent and its terminal, apart from the screen, that decides whether the agent may be woken."""
 
     definition: AgentDefinition = catalog.DEFAULT
@@ -110,7 +110,7 @@ class AgentStateForWakeDecision(NamedTuple):
     """Whether the registry says that a dialog or a question is waiting for the user."""
 
 
-class ScreenStillnessTracker(NamedTuple):
+class ScreenStillnessTracker(Record):
     """Tracks how long an agent's screen, down to the bottom of its input box, has been unchanged."""
 
     part: object = None
@@ -277,7 +277,7 @@ def decide_wake(
 # -- when mail calls for a wake ----------------------------------------------------------------------------------------
 
 
-class LastWakeRecord(NamedTuple):
+class LastWakeRecord(Record):
     """The daemon's in-memory record of when it last woke the agent at one address."""
 
     newest: int

@@ -23,9 +23,9 @@ import re
 from collections.abc import Sequence
 from enum import Enum
 from itertools import pairwise
-from typing import NamedTuple
 
 from sot_tui.agents.input_boxes import BORDERED, SHELL_MODE, InputBoxStyle, get_input_box_style
+from sot_tui.base.records import Record
 from sot_tui.wake import input_box
 from sot_tui.wake.box_position import MORE_LINES, InputBox, find_input_box
 from sot_tui.wake.screen_lines import is_horizontal_rule, read_screen_lines
@@ -69,7 +69,7 @@ class InputBoxAvailability(Enum):
     REFUSED = "refused"
 
 
-class InputBoxState(NamedTuple):
+class InputBoxState(Record):
     """What one screen shows about an agent's input box, including whether it is free to type into."""
 
     verdict: InputBoxAvailability

@@ -7,9 +7,11 @@ clock. Mail is assumed to be unread throughout, and input is assumed to be the u
 
 import re
 from collections.abc import Iterable, Iterator, Mapping
-from typing import NamedTuple
+
+from msgspec import field
 
 from sot_tui.agents import abilities, catalog, terminal_status
+from sot_tui.base.records import Record
 from sot_tui.fleet import evidence
 from sot_tui.wake import dialog, policy, prompt
 from sot_tui.wake.prompt import InputBoxAvailability, InputBoxState
@@ -24,23 +26,23 @@ _TERMINAL_REPLY = re.compile(r"(?:\x1b\[[?>]?[\d;]*[cnRuy$]+|\x1b[\]P_][^\x07\x1
 """Matches a terminal's automatic replies, which do not count as the user's keystrokes."""
 
 
-_ANY_AGENT = terminal_status.ANY_AGENT._replace(
+_ANY_AGENT = terminal_status.ANY_AGENT.replace(
     progress=tuple(pair for table in catalog.BUILT_IN.values() for pair in table.progress)
 )
 """Settings that fit any agent, for a recording that does not name one."""
 
 
-class RecordedAgent(NamedTuple):
+class RecordedAgent(Record):
     """Which agent a recording shows, and the definitions by which it may be judged."""
 
     key: str | None = None
-    definitions: Mapping[str, AgentDefinition] = catalog.BUILT_IN
+    definitions: Mapping[str, AgentDefinition] = field(default_factory=catalog.BUILT_IN.copy)
 
 
 UNKNOWN_AGENT = RecordedAgent()
 
 
-class ReplaySnapshot(NamedTuple):
+class ReplaySnapshot(Record):
     """The screen at one point in a recording, with the input box's state, any dialog, and whether to wake the agent."""
 
     at: float

@@ -131,7 +131,7 @@ def test_report_outlasts_a_turn_that_is_held_for_mail(report, reply):
 
 
 def test_question_that_hooks_have_recorded_is_a_result_which_can_be_accepted():
-    agents = {"tax": ENTRY._replace(state=State.BLOCKED, question="I need the key", fact="question")}
+    agents = {"tax": ENTRY.replace(state=State.BLOCKED, question="I need the key", fact="question")}
     assert read(finish_with(QUESTION, registry_entries=agents))[1].reason == "it asks a question: I need the key"
     fleet = finish_with(QUESTION, registry_entries=agents, decisions=decided(accepted_version="v1"))
     agent, task = read(fleet)

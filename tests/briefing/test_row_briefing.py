@@ -21,10 +21,10 @@ APPEND = "--append-system-prompt"
 def plan(agent, *options, variables=None, runs=None, **fields):
     home = get_current_comm_home()
     definition = load_agent_definitions(home.disk, os.environ).tables[agent]
-    definition = definition._replace(program=runs or definition.program)
+    definition = definition.replace(program=runs or definition.program)
     launch = row_briefing.AgentLaunch(definition, "/row", {**os.environ, **(variables or {})}, "/none", options)
     brief = partial(task_briefing.build_own_briefing, home, launch.environ, definition.key, "ann")
-    return row_briefing.plan_briefing(launch._replace(**fields), brief)
+    return row_briefing.plan_briefing(launch.replace(**fields), brief)
 
 
 @pytest.mark.parametrize("agent", ["copilot", "opencode", "pi", "qwen"])

@@ -29,8 +29,8 @@ __all__ = ["patient_pilot"]
 
 def make_result(ending):
     scene = make_scene("+ I have looked at the cart.")
-    check = scene.fleet.checks[AGENT]._replace(turn_end=TurnEnd(answer_end=ending))
-    scene.show(scene.fleet._replace(checks={AGENT: check}, started_tasks={AGENT: StartedTask("task:tax", "list")}))
+    check = scene.fleet.checks[AGENT].replace(turn_end=TurnEnd(answer_end=ending))
+    scene.show(scene.fleet.replace(checks={AGENT: check}, started_tasks={AGENT: StartedTask("task:tax", "list")}))
     return scene
 
 
@@ -88,7 +88,7 @@ async def test_merge_plan_shows_the_headline(names):
 
 
 def test_question_that_hooks_have_recorded_is_listed_as_a_result():
-    agents = {"tax": ENTRY._replace(state=State.BLOCKED, question="I need the key", fact="question")}
+    agents = {"tax": ENTRY.replace(state=State.BLOCKED, question="I need the key", fact="question")}
     scene = make_scene()
     scene.show(finish_with(QUESTION, registry_entries=agents))
     line = DashboardState(scene).local.find_agent_list_entry(read(scene.fleet)[0].id)

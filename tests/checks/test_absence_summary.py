@@ -73,7 +73,7 @@ def record_tasks(engine, *changes, folder=FOLDER):
     with edit_task_records(repository) as editor:
         stored = editor.records.to_stored_folder(folder)
         landed = TaskRecord("", Outcome.LANDED, NOW, stored, result="c2" * 20, is_own_landing=True)
-        editor.save(*(landed._replace(id=make_id(), **change) for change in changes))
+        editor.save(*(landed.replace(id=make_id(), **change) for change in changes))
     return repository
 
 
@@ -100,7 +100,7 @@ async def test_merged_task_is_forgotten_after_an_undo_but_not_when_another_takes
     engine, tmp_path, tasks, is_kept
 ):
     repository = record_tasks(engine, *tasks, folder=str(tmp_path))
-    task = MergedTask("tax", "claude", str(tmp_path), PASS._replace(repository=repository), 0.0, "c2" * 20)
+    task = MergedTask("tax", "claude", str(tmp_path), PASS.replace(repository=repository), 0.0, "c2" * 20)
     engine.show(merged_tasks={"tax": task})
     await MergedTaskTracker(engine.core).forget_undone()
     assert list(engine.core.fleet.merged_tasks) == ["tax"] * is_kept
@@ -124,7 +124,7 @@ async def test_merged_task_keeps_its_conversation_although_its_agent_ends_before
 @pytest.mark.parametrize("starts", [True, False])
 async def test_undo_resumes_only_the_conversations_of_its_landing_and_each_once(engine, starts):
     task = MergedTask("tax", "claude", FOLDER, PASS, 0.0, "c2", conversation="s1")
-    others = {"other": task._replace(commit="c3"), "no conversation": task._replace(conversation="")}
+    others = {"other": task.replace(commit="c3"), "no conversation": task.replace(conversation="")}
     await engine.core.get(CheckStore).load()
     engine.show(merged_tasks={AGENT: task, **others})
     engine.outcome = StartRowResult(starts, "", row="tax")
@@ -133,9 +133,9 @@ async def test_undo_resumes_only_the_conversations_of_its_landing_and_each_once(
 
 
 def test_task_that_a_landing_only_cleaned_up_is_not_counted_as_merged():
-    merged = MergedTask("tax", "claude", FOLDER, PASS._replace(turn_ended_at=FINISHED), 0.0, "c2")
-    unchanged = merged._replace(check=merged.check._replace(state=CheckState.NO_CHANGES))
-    assert count(Fleet()._replace(merged_tasks={"tax": merged, "report": unchanged})) == "1 merged"
+    merged = MergedTask("tax", "claude", FOLDER, PASS.replace(turn_ended_at=FINISHED), 0.0, "c2")
+    unchanged = merged.replace(check=merged.check.replace(state=CheckState.NO_CHANGES))
+    assert count(Fleet().replace(merged_tasks={"tax": merged, "report": unchanged})) == "1 merged"
 
 
 def count(fleet, absence=NIGHT):
@@ -174,12 +174,10 @@ def test_summary_is_left_out_if_no_task_was_planned_or_checked_in_its_time():
 def test_summary_counts_as_merged_neither_an_undone_task_nor_one_that_is_listed_again():
     task = MergedTask("b", "claude", "/b", PASS, 0.0, "c2")
     undone = MergeQueueEntry("1", "row:b", "", "", "", state=MergeState.UNDONE, commit="c2")
-    merged = {"row:b": task, AGENT: task._replace(commit="c3")}
+    merged = {"row:b": task, AGENT: task.replace(commit="c3")}
     assert count(make_fleet(merged_tasks=merged, merges={"1": undone})) == "1 passed"
 
 
 def test_stacked_work_is_merged_after_its_base_even_if_it_finished_first():
-    checks = morning.add_merge_order(
-        {"base": PASS, "top": PASS._replace(branch="wt/b", base="wt/tax", turn_ended_at=1)}
-    )
+    checks = morning.add_merge_order({"base": PASS, "top": PASS.replace(branch="wt/b", base="wt/tax", turn_ended_at=1)})
     assert checks["top"].merge_order > checks["base"].merge_order

@@ -44,7 +44,7 @@ def push(*steps):
     state = PushQueueState()
     titles = []
     for fleet, now in steps:
-        state = pushes.queue(state._replace(waiting=()), fleet, now, UserMarks)
+        state = pushes.queue(state.replace(waiting=()), fleet, now, UserMarks)
         titles += ["summary" if "While you were away" in one.title else one.body for one in state.waiting]
     return titles
 
@@ -68,8 +68,8 @@ def test_finished_turn_that_is_not_news_is_not_pushed(changes, now):
 
 def add_passed_task(fleet):
     done = make_fleet()
-    return fleet._replace(
-        rows={**fleet.rows, "b": done.rows["tax"]._replace(id="b")},
+    return fleet.replace(
+        rows={**fleet.rows, "b": done.rows["tax"].replace(id="b")},
         sessions={**fleet.sessions, "row:b": done.sessions[AGENT]},
         checks={**fleet.checks, "row:b": PASS},
     )
@@ -81,7 +81,7 @@ def test_turn_that_finished_before_away_mode_began_keeps_its_own_push():
 
 def test_away_mode_makes_one_summary_after_a_quiet_minute_and_no_push_later():
     away = make_fleet(**AWAY)
-    assert push((away, FINISHED + QUIET_SECS - 1), (away._replace(absence=NIGHT), NOW)) == []
+    assert push((away, FINISHED + QUIET_SECS - 1), (away.replace(absence=NIGHT), NOW)) == []
     assert push((away, NOW), (away, NOW), (make_fleet(), NOW)) == ["summary"]
     assert push((away, NOW), (add_passed_task(away), NOW)) == ["summary"] * 2
 
@@ -105,7 +105,7 @@ def test_summary_waits_for_results_that_are_still_to_come(other, is_sent):
 @pytest.mark.parametrize(("check", "pushed"), [({}, []), (FAILS, ["Check failed. Done."])])
 def test_turn_in_a_shared_folder_is_pushed_by_its_hook_and_its_check_only_if_it_fails(check, pushed):
     alone = make_fleet(check=check, row={"is_shared": True})
-    shared = add_passed_task(alone)._replace(checks=alone.checks)
+    shared = add_passed_task(alone).replace(checks=alone.checks)
     assert list_checked_sessions(alone)
     assert not list_checked_sessions(shared)
     assert push((shared, NOW), (alone, NOW)) == pushed
@@ -135,7 +135,7 @@ def test_question_is_not_pushed_again_while_its_agent_restarts_without_a_known_l
         IDLE,
         session=None,
         check=check,
-        registry_entries={"tax": entry._replace(status_at=stamp)},
+        registry_entries={"tax": entry.replace(status_at=stamp)},
         started_tasks={AGENT: StartedTask("task:tax")},
     )
     assert len(list(build_pushes_for_waiting_agents(fleet, "box", NOW, lambda _: True))) == count

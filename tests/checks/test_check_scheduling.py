@@ -175,7 +175,7 @@ async def test_result_is_saved_before_it_is_shown(engine, checks):
 
 async def test_check_waits_for_a_merge_in_its_project(checks):
     assert (await checks.show(**MERGE), checks.runs) == (CHECKING, [])
-    await checks.show(merges={"1": MERGE["merges"]["1"]._replace(repository="/src/other")})
+    await checks.show(merges={"1": MERGE["merges"]["1"].replace(repository="/src/other")})
     await eventually(lambda: checks.running, "the check")
 
 
@@ -185,7 +185,7 @@ async def test_checks_run_one_at_a_time_in_a_project_and_few_in_all_with_a_time_
 ):
     for number, project in enumerate(projects):
         checks.store.records[str(number)] = CheckRecord(str(number), FOLDER, WorkCheck(repository=project))
-        engine.core.get(jobs.CheckJobs).start(make_agent()._replace(id=str(number)))
+        engine.core.get(jobs.CheckJobs).start(make_agent().replace(id=str(number)))
     await settle()
     assert [run.task["time_limit"] > 0 for run in checks.running] == [True] * running
 

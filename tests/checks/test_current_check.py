@@ -44,8 +44,8 @@ def test_passed_work_is_offered_only_with_a_base_and_in_its_own_project(check):
 
 def test_folder_is_checked_only_for_an_agent_that_works_in_it_on_this_machine():
     others = [
-        make_agent()._replace(is_user=True),
-        make_agent()._replace(is_local=False),
+        make_agent().replace(is_user=True),
+        make_agent().replace(is_local=False),
         make_agent(row={"beside": "other"}),
         make_agent(row={"root": "shop"}),
         make_agent(row={"root": "/src/\0"}),
@@ -90,6 +90,6 @@ def test_question_is_remembered_after_its_agent_exits():
     ],
 )
 def test_line_of_a_qualified_pass_says_so(changes, words):
-    check = PASS._replace(**changes)
+    check = PASS.replace(**changes)
     task = get_task_status(make_fleet(check=changes), make_agent(check=changes), NOW)
     assert (describe_check(check, task), "still pass" in explain_check(check, task)) == (words, False)

@@ -62,8 +62,8 @@ def test_task_that_changed_nothing_keeps_its_result_when_its_base_moves(project,
     ("inputs", "state"),
     [
         (INPUTS, PASSED),
-        (INPUTS._replace(files="b"), CHECKING),
-        (INPUTS._replace(commits_and_commands="b", own_commit_and_commands="b"), CHECKING),
+        (INPUTS.replace(files="b"), CHECKING),
+        (INPUTS.replace(commits_and_commands="b", own_commit_and_commands="b"), CHECKING),
         (OSError(5, "Input/output error"), NOT_RUN),
     ],
 )
@@ -78,8 +78,8 @@ async def test_pass_survives_reported_edits_only_if_nothing_has_changed(checks, 
 @pytest.mark.parametrize("sign", ["watched file", "a minute"])
 async def test_unreported_file_changes_after_a_pass_are_noticed(checks, tmp_path, sign):
     await checks.show()
-    await checks.finish(PASSED, inputs=INPUTS._replace(watched=(f"{tmp_path}/HEAD",)))
-    checks.inputs = INPUTS._replace(files="b")
+    await checks.finish(PASSED, inputs=INPUTS.replace(watched=(f"{tmp_path}/HEAD",)))
+    checks.inputs = INPUTS.replace(files="b")
     if sign == "watched file":
         (tmp_path / "HEAD").touch()
     assert await checks.tick(lapses.FILES_SECS * (sign == "a minute")) is CHECKING
@@ -95,13 +95,13 @@ async def test_unreported_file_changes_after_a_pass_are_noticed(checks, tmp_path
     ],
 )
 async def test_edits_are_checked_unless_they_are_the_users_or_never_end(checks, state, is_main, reruns, after):
-    details = CheckDetails(INPUTS._replace(files="b", is_main_checkout=is_main))
+    details = CheckDetails(INPUTS.replace(files="b", is_main_checkout=is_main))
     record = CheckRecord(AGENT, FOLDER, WorkCheck(state), details, reruns=reruns)
     assert (LapseDetector().examine([record], (), 0)[0].check.state, checks.runs) == (after, [])
 
 
 async def test_checks_end_and_no_old_failure_is_offered_if_the_files_keep_changing(engine, checks):
-    checks.inputs = INPUTS._replace(files="b")
+    checks.inputs = INPUTS.replace(files="b")
     await checks.show()
     states = []
     for _ in range(lapses.MAX_RERUNS + 1):

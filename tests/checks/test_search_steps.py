@@ -119,7 +119,7 @@ async def test_search_gives_way_to_the_check_of_another_agent(engine, checks):
     await checks.finish(PASSED, pending=PENDING)
     row = engine.core.fleet.rows["tax"]
     session = engine.core.fleet.sessions[AGENT]
-    await checks.show(rows={"tax": row, "b": row._replace(id="b")}, sessions={AGENT: session, "row:b": session})
+    await checks.show(rows={"tax": row, "b": row.replace(id="b")}, sessions={AGENT: session, "row:b": session})
     assert ["search" in run.task for run in checks.running] == [False]
 
 
@@ -135,7 +135,7 @@ async def test_search_result_is_dropped_if_its_pass_was_replaced_meanwhile(check
     await checks.show()
     await checks.finish(PASSED, pending=PENDING)
     record = checks.store.records[AGENT]
-    newer = record.restart(CHECKING) if change == "check" else record._replace(details=CheckDetails(pending=PENDING))
+    newer = record.restart(CHECKING) if change == "check" else record.replace(details=CheckDetails(pending=PENDING))
     checks.store.records[AGENT] = newer
     checks.running[0].end.set_result(CheckDetails(evidence=PassEvidence(search=UntestedSearch())))
     await settle()

@@ -32,7 +32,7 @@ def search(shop, name, budget=6000, run_secs=0):
     context = MergeContext(get_current_comm_home(), list, print, lambda _: None, time_limit=budget)
     while details.pending:
         details = advance_search(context, details)
-    return check._replace(evidence=details.evidence), details
+    return check.replace(evidence=details.evidence), details
 
 
 def list_marks(check):

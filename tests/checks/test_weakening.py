@@ -79,8 +79,8 @@ def test_merge_of_passed_tasks_leaves_out_and_names_a_weakened_one_and_its_follo
     tasks = [("tax", "Tax", "+ Done", ""), ("show", "Show", "+ Done", "tax"), ("vat", "VAT", "+ Done", "")]
     fleet = Night(tasks).fleet
     key, check = next(iter(fleet.checks.items()))
-    weakened = check._replace(changed_tests=("Makefile",), doubts=WorkDoubts(weakened_files=("Makefile",)))
-    fleet = fleet._replace(checks={**fleet.checks, key: weakened})
+    weakened = check.replace(changed_tests=("Makefile",), doubts=WorkDoubts(weakened_files=("Makefile",)))
+    fleet = fleet.replace(checks={**fleet.checks, key: weakened})
     monkeypatch.setattr(merge_selection.git, "find_common_git_folder", lambda _: check.repository)
     home = SimpleNamespace(clock=SimpleNamespace(now=lambda: NOW))
     args = SimpleNamespace(has_option=lambda option: option == "--passed")

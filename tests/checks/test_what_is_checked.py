@@ -294,7 +294,7 @@ def test_check_gives_way_to_a_merge_and_to_its_caller_and_that_is_no_failure(wor
     causes = []
     stops = []
     monkeypatch.setattr(locking, "is_merge_waiting", lambda _: "merge" in causes)
-    work.context = work.context._replace(is_cancelled=lambda: "caller" in causes)
+    work.context = work.context.replace(is_cancelled=lambda: "caller" in causes)
     assert (work.check(interrupt, files={"tax.py": "1\n"}).state, stops) == (CheckState.CHECKING, [True, True])
     causes += ["merge", "caller"]
     assert (work.check().state, work.runs) == (CheckState.CHECKING, 1)

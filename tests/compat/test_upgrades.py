@@ -130,7 +130,7 @@ async def test_terminals_are_unaffected_when_the_machine_is_renamed(machine, mon
     monkeypatch.delenv("SOT_SELF_HOST")
     monkeypatch.delenv("SOT_COMM_TEST_HOST")
     laptop = Laptop()
-    home = get_current_comm_home()._replace(procs=laptop)
+    home = get_current_comm_home().replace(procs=laptop)
     async with Engine(home, os.environ) as engine:
         await eventually(lambda: engine.rows and engine.rows.has_finished_startup_checks, "the rows")
         assert (await engine.run_command(CreateRow("", str(machine.project), "none"))).succeeded

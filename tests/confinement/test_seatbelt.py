@@ -45,7 +45,7 @@ def test_rule_for_a_path_comes_after_the_rules_for_the_folders_above_it():
 def test_only_a_set_up_reaches_beyond_the_loopback():
     anywhere = '(allow network-outbound (remote ip "*:*"))'
     assert anywhere not in read_profile(ACCESS)
-    assert anywhere in read_profile(ACCESS._replace(has_network=True))
+    assert anywhere in read_profile(ACCESS.replace(has_network=True))
 
 
 def test_mac_without_the_program_confines_nothing_and_says_so(monkeypatch, tmp_path):

@@ -17,7 +17,7 @@ pytestmark = pytest.mark.guard
 
 HOSTILE = "a\x1b[2Jb"
 HIT = commands.ConversationSearchHit("claude", "past", "/logs/past", "", NOW, "/src/api", "Tax", "Tax", 1, NOW)
-HOSTILE_HIT = HIT._replace(id=HOSTILE, folder=HOSTILE, title=HOSTILE, agent="unknown")
+HOSTILE_HIT = HIT.replace(id=HOSTILE, folder=HOSTILE, title=HOSTILE, agent="unknown")
 TURN = commands.FinishedTask(HIT, "Done", NOW, 5, "wt/tax", (HOSTILE,), HOSTILE, False, "", False)
 
 
@@ -94,11 +94,11 @@ async def test_finished_work_is_read_again_when_a_decision_arrives(decisions, re
 
 async def test_finished_work_is_drawn_harmlessly_and_each_task_has_only_its_own_turns():
     def make_turn(folder, ended):
-        return TURN._replace(conversation=HIT._replace(folder=folder, text=HOSTILE), ended=ended)
+        return TURN.replace(conversation=HIT.replace(folder=folder, text=HOSTILE), ended=ended)
 
     now = time.time()
     first = commands.PastTask(HOSTILE, HOSTILE, "/src/tax", commands.REJECTED, now, now + 2)
-    again = first._replace(outcome=commands.LANDED, began_at=now + 3, changed_at=now + 6)
+    again = first.replace(outcome=commands.LANDED, began_at=now + 3, changed_at=now + 6)
     turns = (
         make_turn("/src/taxes", now),
         make_turn("/src/tax", now + 1),

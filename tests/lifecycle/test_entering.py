@@ -16,7 +16,7 @@ from tests.support.screens.scenes import open_scene, press
 async def test_engine_is_told_once_when_the_user_enters_a_task(way):
     async with open_scene({"tax": "* rounding"}) as opened:
         engine = opened.engine
-        engine.show(engine.fleet._replace(started_tasks={"row:tax": StartedTask("task:tax")}))
+        engine.show(engine.fleet.replace(started_tasks={"row:tax": StartedTask("task:tax")}))
         await opened.until(lambda: opened.nav.selected_entry and opened.nav.selected_entry.task_status)
         await (press(opened, "enter") if way == "key" else opened.pilot.click(TerminalView))
         await opened.until(lambda: engine.commands_of_type(EnterTask))
@@ -27,10 +27,10 @@ async def enter_resting_task(opened):
     """Stop the agent of `tax` and press Enter on it. The engine replies, but the list does not yet show it running."""
     engine = opened.engine
     running = engine.fleet
-    resting = running.rows["tax"]._replace(
+    resting = running.rows["tax"].replace(
         phase="stopped", end_reason="it was stopped", last_session=Session("claude", "s")
     )
-    engine.show(running._replace(rows={**running.rows, "tax": resting}))
+    engine.show(running.replace(rows={**running.rows, "tax": resting}))
     await opened.until(lambda: opened.nav.selected_entry.agent.is_resting)
     await press(opened, "enter")
     await opened.until(lambda: engine.commands_of_type(EnterTask))

@@ -61,16 +61,16 @@ def start_tasks(*ends):
             session={"id": row, "row": row, "turn_started": at - 0.5, "finished": finished},
             check={"turn_stamp": at, "turn_ended_at": at} if finished else UNCHECKED | {"turn_ended_at": None},
         )
-        fleet = fleet._replace(
+        fleet = fleet.replace(
             rows={**fleet.rows, row: one.rows[ROW]},
             sessions={**fleet.sessions, key: one.sessions[AGENT]},
             checks={**fleet.checks, key: one.checks[AGENT]},
         )
         if state == BLOCKED:
             request = PendingAgentRequest(row, row, "hook", at, "permission", text, (text,), (), command=text)
-            fleet = fleet._replace(requests={**fleet.requests, row: request})
+            fleet = fleet.replace(requests={**fleet.requests, row: request})
         tasks.append(StoredTask(make_task(row), RUNNING, row=row))
-    return fleet._replace(started_tasks=TaskFileContents(tuple(tasks)).started), tasks
+    return fleet.replace(started_tasks=TaskFileContents(tuple(tasks)).started), tasks
 
 
 @pytest.mark.parametrize(
@@ -101,8 +101,8 @@ def test_task_is_held_only_if_it_would_stop_as_the_others_did(ends, task, reason
 
 def test_turn_that_began_before_the_login_expired_does_not_end_the_hold():
     fleet, started = start_tasks(LOGGED_OUT, PASSED)
-    began_earlier = fleet.sessions["row:t1"]._replace(turn_started=FINISHED - 60)
-    fleet = fleet._replace(sessions={**fleet.sessions, "row:t1": began_earlier})
+    began_earlier = fleet.sessions["row:t1"].replace(turn_started=FINISHED - 60)
+    fleet = fleet.replace(sessions={**fleet.sessions, "row:t1": began_earlier})
     hold = ListHolds(with_numbered_turns(fleet), started, NOW).find_hold(StoredTask(make_task("next")))
     assert hold.reason.endswith("needs a new login")
 
@@ -166,7 +166,7 @@ async def test_continue_reaches_every_agent_that_the_login_stopped(engine, monke
 
 async def test_key_continues_all_after_a_new_login():
     async with open_scene({"other": "o"}) as one:
-        one.engine.show(start_tasks(LOGGED_OUT, LOGGED_OUT)[0]._replace(role=one.engine.fleet.role))
+        one.engine.show(start_tasks(LOGGED_OUT, LOGGED_OUT)[0].replace(role=one.engine.fleet.role))
         await one.until(lambda: one.lines.line_keys and "other-box" not in one.lines.line_keys)
         await press(one, "C")
         assert one.engine.commands_of_type(ContinueStoppedAgents) == [ContinueStoppedAgents()]

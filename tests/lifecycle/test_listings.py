@@ -26,7 +26,7 @@ def test_list_gives_a_tasks_phase_on_a_line_of_its_own_and_keeps_the_protocols_s
     show(
         run,
         monkeypatch,
-        make_night(state=DONE, check=FAILS, registry_entries={"tax": ENTRY._replace(state=State.DONE, is_done=True)}),
+        make_night(state=DONE, check=FAILS, registry_entries={"tax": ENTRY.replace(state=State.DONE, is_done=True)}),
     )
     lines = run("list")[1].splitlines()
     assert lines[2].startswith("    [done]")
@@ -36,8 +36,8 @@ def test_list_gives_a_tasks_phase_on_a_line_of_its_own_and_keeps_the_protocols_s
 @pytest.mark.parametrize(("age", "liveness", "note"), [(0, "live", "finished"), (3600, "stale", "offline")])
 def test_finished_task_is_live_in_both_listings_or_in_neither(run, tree, monkeypatch, age, liveness, note):
     fleet = make_night()
-    resting = fleet.rows[ROW]._replace(phase="stopped", last_session=fleet.sessions[AGENT])
-    show(run, monkeypatch, fleet._replace(rows={ROW: resting}), age=age, root=tree.path)
+    resting = fleet.rows[ROW].replace(phase="stopped", last_session=fleet.sessions[AGENT])
+    show(run, monkeypatch, fleet.replace(rows={ROW: resting}), age=age, root=tree.path)
     monkeypatch.setattr(gh, "is_gh_installed", lambda: False)
     monkeypatch.chdir(tree.main)
     assert liveness in run("list")[1].splitlines()[1].split()

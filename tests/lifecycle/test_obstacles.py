@@ -29,7 +29,7 @@ def test_acceptance_settles_no_obstacle(check, undecided, accepted):
 
 
 def test_task_is_accepted_again_after_a_turn_only_once_its_check_has_ended():
-    earlier = ACCEPTED._replace(decided_at=STARTED - 1)
+    earlier = ACCEPTED.replace(decided_at=STARTED - 1)
     assert (find_cause(CHECKING, earlier), find_cause({}, earlier)) == (Cause.CHECK, Cause.ACCEPTED)
     assert find_cause(CHECKING, ACCEPTED) is Cause.ACCEPTED
 

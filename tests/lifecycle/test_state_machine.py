@@ -93,14 +93,14 @@ def act_as_agent(task, rng, now):
 
 def act_as_engine(task, rng, now):
     if task.decision and task.turn not in {"running", "dialog"}:
-        task.decision = task.decision._replace(version=task.version, read_at=now)
+        task.decision = task.decision.replace(version=task.version, read_at=now)
     if task.merge is MergeState.RUNNING:
         task.merge = rng.choice((MergeState.MERGED, MergeState.FAILED))
         task.merge_at = now
     elif task.check.state is CheckState.CHECKING:
         state = rng.choice((CheckState.PASSED, CheckState.PASSED, CheckState.FAILED, CheckState.NOT_RUN))
         lost = ("test_a.py",) if task.files and rng.random() < 0.1 else ()
-        task.check = task.check._replace(
+        task.check = task.check.replace(
             state=state if task.files else CheckState.NO_CHANGES,
             updated_at=now,
             doubts=WorkDoubts(not task.files, lost),
@@ -201,7 +201,7 @@ def test_thousands_of_lives_of_one_task_break_no_promise():
                 assert stuck.cause not in {Cause.WAIT, Cause.WAKE_UP}, "every wait ends"
                 assert not status.is_users_doing, "what happens to a planned task by itself calls the user"
                 if status.cause is Cause.PAUSED_PROMPTS:
-                    by_hand = decide_phase(to_facts(task, now)._replace(is_planned=False))
+                    by_hand = decide_phase(to_facts(task, now).replace(is_planned=False))
                     assert by_hand.is_users_doing == (by_hand.cause is Cause.PAUSED_PROMPTS)
             except AssertionError as error:
                 error.add_note(f"seed {seed}: {task} is {status}")
@@ -233,8 +233,8 @@ def to_fleet(tasks):
         row = RowSnapshot(
             name, name, name, f"/src/{name}", "claude", "ready", handle=name, is_agent=True, task_first_line=name
         )
-        row = row._replace(report=StatusReport(reported, "", REPORT, task.turn_at), started_at=START - 900)
-        parts["rows"][name] = row._replace(interrupted_at=task.turn_at if task.turn == "killed" else None)
+        row = row.replace(report=StatusReport(reported, "", REPORT, task.turn_at), started_at=START - 900)
+        parts["rows"][name] = row.replace(interrupted_at=task.turn_at if task.turn == "killed" else None)
         parts["registry_entries"][name] = RegistryEntry(
             name,
             "box",
@@ -251,10 +251,10 @@ def to_fleet(tasks):
         )
         if is_finished:
             answer = "Which one?" if task.asks else "Done."
-            session = session._replace(finished=task.turn_at, answer=answer, answer_end=answer, wakes_at=task.wakes_at)
+            session = session.replace(finished=task.turn_at, answer=answer, answer_end=answer, wakes_at=task.wakes_at)
         parts["sessions"][key] = session
         parts["mail"][name] = InboxSummary(unread=int(bool(task.mail_at)), oldest=format_timestamp(task.mail_at))
-        parts["checks"][key] = task.check._replace(is_merged=task.merge is MergeState.MERGED)
+        parts["checks"][key] = task.check.replace(is_merged=task.merge is MergeState.MERGED)
         parts["started_tasks"][key] = StartedTask(f"task:{name}", "tonight")
         if task.has_paused_prompts:
             parts["queues"][key] = PromptQueue((QueuedPrompt("p", "Go on"),), pause_reason="the agent was ended")
@@ -262,7 +262,7 @@ def to_fleet(tasks):
             parts["decisions"][f"task:{name}"] = task.decision
         if task.merge:
             merge = MergeQueueEntry(name, key, name, name, "main", state=task.merge, since=task.merge_at)
-            parts["merges"][name] = merge._replace(has_fix_prompt=True)
+            parts["merges"][name] = merge.replace(has_fix_prompt=True)
     return Fleet(host="box", **parts)
 
 

@@ -105,7 +105,7 @@ def test_lost_count_neither_ends_a_rejection_nor_hides_the_next_turn():
 def make_landing(cause, at):
     if cause is Cause.DID_NOT_LAND:
         merge = MergeQueueEntry("m", AGENT, "", "", "", state=MergeState.FAILED, has_fix_prompt=True)
-        return {"merges": {"m": merge._replace(since=at, turn=FIRST)}}
+        return {"merges": {"m": merge.replace(since=at, turn=FIRST)}}
     if cause is Cause.RETURNED:
         return {"pull_requests": {FOLDER: PullRequestStatus(returned=ReturnedTask(FOLDER, FOLDER, "", at, FIRST))}}
     return {"pull_requests": {FOLDER: PullRequestStatus(part=CombinedRequestPart("b", "", "c1", at, 0, FIRST))}}
@@ -122,7 +122,7 @@ def test_landing_counts_until_the_next_turn_whatever_its_time(cause, at):
 def test_stopped_task_works_until_the_engine_has_decided_whether_to_continue_it():
     fleet = play(OVERLOADED)
     stop = identify_stop(get_roster(fleet).find(AGENT), NOW)
-    causes = [find_cause(fleet._replace(reviewed_stops=stops)) for stops in ((), (stop,), None)]
+    causes = [find_cause(fleet.replace(reviewed_stops=stops)) for stops in ((), (stop,), None)]
     assert causes == [Cause.CONTINUES, Cause.ERROR, Cause.ERROR]
 
 

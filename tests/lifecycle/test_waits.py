@@ -34,7 +34,7 @@ from tests.planned.stand_ins import AGENT, FOLDER, NOW, PASS, REPOSITORY, ROW, U
 
 LIST = identify_list(make_task())
 ENTRY = RegistryEntry("tax", "box", ROW, root=FOLDER, state=State.IDLE, last_seen=format_timestamp(NOW))
-WAITS = {"registry_entries": {"tax": ENTRY._replace(state=State.WAITING, waiting="for the refunds task")}}
+WAITS = {"registry_entries": {"tax": ENTRY.replace(state=State.WAITING, waiting="for the refunds task")}}
 FOLLOWS = StartCondition(AFTER, 0, "tax", FOLDER)
 
 
@@ -50,10 +50,10 @@ def make_night(**changes):
 
 def add_sibling(fleet, list_id=LIST, waiting=None, **changes):
     other = make_fleet(**changes)
-    entry = ENTRY._replace(handle="b", workspace_id="b", root="/b", waiting=waiting)
-    return fleet._replace(
+    entry = ENTRY.replace(handle="b", workspace_id="b", root="/b", waiting=waiting)
+    return fleet.replace(
         registry_entries={**fleet.registry_entries, "b": entry},
-        rows={**fleet.rows, "b": other.rows[ROW]._replace(id="b", root="/b")},
+        rows={**fleet.rows, "b": other.rows[ROW].replace(id="b", root="/b")},
         sessions={**fleet.sessions, "row:b": other.sessions[AGENT]},
         started_tasks={**fleet.started_tasks, "row:b": StartedTask("task:b", list_id)},
     )
@@ -92,7 +92,7 @@ def test_task_does_not_need_the_user_while_its_log_lags_behind_the_end_of_its_tu
 
 
 def test_resumed_task_does_not_need_the_user_until_its_log_can_have_been_read():
-    fleet = make_night(report={"since": NOW - 1}, check=UNCHECKED)._replace(sessions={})
+    fleet = make_night(report={"since": NOW - 1}, check=UNCHECKED).replace(sessions={})
     agent, status = read(fleet)
     assert (status.phase, get_reason_agent_needs_user(fleet, agent, NOW)) == (Phase.WORKING, None)
     assert read(fleet, NOW + 10)[1].cause is Cause.NO_TURN
@@ -101,8 +101,8 @@ def test_resumed_task_does_not_need_the_user_until_its_log_can_have_been_read():
 @pytest.mark.parametrize(("is_unchecked", "phase"), [(True, Phase.WORKING), (False, Phase.NEEDS_YOU)])
 def test_task_is_called_interrupted_only_once_a_new_engine_has_checked_its_terminal(is_unchecked, phase):
     fleet = make_night(session={"finished": 0.0}, check=UNCHECKED)
-    row = fleet.rows[ROW]._replace(phase="stopped", is_unchecked=is_unchecked)
-    assert read(fleet._replace(rows={ROW: row}))[1].phase is phase
+    row = fleet.rows[ROW].replace(phase="stopped", is_unchecked=is_unchecked)
+    assert read(fleet.replace(rows={ROW: row}))[1].phase is phase
 
 
 QUESTION = PendingAgentRequest("q", "tax", MAIL, NOW - 60, "question", "Which price list?", (), ())
@@ -119,8 +119,8 @@ QUESTION = PendingAgentRequest("q", "tax", MAIL, NOW - 60, "question", "Which pr
 def test_task_whose_agent_could_not_be_resumed_is_unfinished_until_it_has_read_the_users_answer(mail, phase):
     started = {AGENT: StartedTask("task:tax", LIST, is_looked_after=True)}
     fleet = make_night(operator="me", mail=mail, check=UNCHECKED, started_tasks=started)
-    row = fleet.rows[ROW]._replace(phase="terminal", start_error="No space left on device")
-    assert read(fleet._replace(rows={ROW: row}))[1].phase is phase
+    row = fleet.rows[ROW].replace(phase="terminal", start_error="No space left on device")
+    assert read(fleet.replace(rows={ROW: row}))[1].phase is phase
 
 
 def plan(**fields):
@@ -213,7 +213,7 @@ def test_task_that_changed_nothing_is_a_result_and_its_follower_starts_from_the_
 
 def test_follower_of_a_stacked_task_that_changed_nothing_builds_on_the_work_below():
     fleet = make_night(check=NOTHING | {"base": "wt/below"})
-    fleet = fleet._replace(checks={**fleet.checks, "row:below": PASS._replace(branch="wt/below")})
+    fleet = fleet.replace(checks={**fleet.checks, "row:below": PASS.replace(branch="wt/below")})
     assert judge_follower(fleet, FOLLOWS, read(fleet)[0], NOW)[-2:] == ("wt/below", "c1")
 
 

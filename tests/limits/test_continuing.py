@@ -212,7 +212,7 @@ async def test_stop_stays_open_if_the_queue_takes_no_continue(engine, prompt, qu
     assert (engine.queued, stored.handled_at) == (["next"], 0)
 
 
-@pytest.mark.parametrize("agent", [{"state": DONE}, {"session": SESSION._replace(finished=EPOCH, transcript="/log")}])
+@pytest.mark.parametrize("agent", [{"state": DONE}, {"session": SESSION.replace(finished=EPOCH, transcript="/log")}])
 @pytest.mark.parametrize("always", [False, True])
 async def test_retry_choice_ends_with_the_finished_turn_unless_it_was_for_always(engine, agent, always):
     engine.show(**agent)

@@ -25,7 +25,7 @@ async def test_limit_key_in_a_read_only_window_says_so_and_asks_nothing(key):
 
 async def test_edited_prompt_is_kept_if_the_hand_over_is_cancelled_or_refused():
     client = FakeClient(
-        fleet()._replace(registry_entries={}, mail={}, rows={"r0": fleet_of(HIT).rows["r0"]._replace(is_agent=True)})
+        fleet().replace(registry_entries={}, mail={}, rows={"r0": fleet_of(HIT).rows["r0"].replace(is_agent=True)})
     )
     client.answers[HandOverWork] = CommandOutcome(succeeded=False, message="The disk is full")
     app = SotApp(client)

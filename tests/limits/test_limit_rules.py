@@ -56,11 +56,11 @@ def test_reset_when_named_in_words(words, reset):
     ],
 )
 def test_each_failure_that_is_not_a_plan_limit_is_a_separate_need(words):
-    assert len(collect_attention_items(fleet_of(*[HIT._replace(summary=words)] * 2), NOW)) == 2
+    assert len(collect_attention_items(fleet_of(*[HIT.replace(summary=words)] * 2), NOW)) == 2
 
 
 def test_twenty_agents_that_stop_in_turn_give_one_need_and_one_push_until_the_next_limit():
-    stops = [HIT._replace(since=NOW + 3 * n) for n in range(20)]
+    stops = [HIT.replace(since=NOW + 3 * n) for n in range(20)]
     told = []
     for n in range(1, 40):
         fleet = fleet_of(*stops[max(0, n - 20) : n])
@@ -72,7 +72,7 @@ def test_twenty_agents_that_stop_in_turn_give_one_need_and_one_push_until_the_ne
         len(
             list(
                 limit_notices.find_unreported_usage_limits(
-                    fleet_of(HIT, HIT._replace(since=RESET + 900)), RESET + 999, told
+                    fleet_of(HIT, HIT.replace(since=RESET + 900)), RESET + 999, told
                 )
             )
         )
@@ -81,13 +81,13 @@ def test_twenty_agents_that_stop_in_turn_give_one_need_and_one_push_until_the_ne
 
 
 def test_limits_of_two_accounts_are_two_needs():
-    fleet = fleet_of(HIT, HIT, HIT)._replace(sessions={"row:r0": Session("claude", "a", account="/work")})
+    fleet = fleet_of(HIT, HIT, HIT).replace(sessions={"row:r0": Session("claude", "a", account="/work")})
     assert len(collect_attention_items(fleet, NOW)) == 2
 
 
 def test_snoozed_limit_returns_at_its_reset():
     fleet = fleet_of(HIT, HIT)
-    fleet = fleet._replace(snoozes={"row:r0": capture_state_for_snooze(get_roster(fleet).find("row:r0"))})
+    fleet = fleet.replace(snoozes={"row:r0": capture_state_for_snooze(get_roster(fleet).find("row:r0"))})
     assert [len(collect_attention_items(fleet, now)) for now in (NOW, RESET)] == [0, 1]
 
 
@@ -105,17 +105,17 @@ def list_changes(tracker, fleet, now):
 def test_old_or_reworded_report_is_not_a_change():
     changes = TurnTracker(Fleet(), NOW, ["r0"])
     asks = StatusReport("blocked", "rm?", REPORT, NOW + 2)
-    assert not list_changes(changes, fleet_of(asks._replace(source=SCREEN), way="screen_report"), NOW + 2)
+    assert not list_changes(changes, fleet_of(asks.replace(source=SCREEN), way="screen_report"), NOW + 2)
     for report, states in (
         (StatusReport("done", "", REPORT, NOW - 1), []),
-        (asks._replace(since=NOW + 3), [State.BLOCKED]),
-        (asks._replace(since=NOW + 3, summary="rm -r?"), []),
-        (asks._replace(since=NOW + 4, summary="make?"), [State.BLOCKED]),
+        (asks.replace(since=NOW + 3), [State.BLOCKED]),
+        (asks.replace(since=NOW + 3, summary="rm -r?"), []),
+        (asks.replace(since=NOW + 4, summary="make?"), [State.BLOCKED]),
         (StatusReport(), []),
-        (asks._replace(since=NOW + 4, summary="make?"), []),
+        (asks.replace(since=NOW + 4, summary="make?"), []),
         (StatusReport("error", "", REPORT, NOW + 8), []),
         (HIT, [State.LIMITED]),
-        (HIT._replace(since=NOW + 1), []),
+        (HIT.replace(since=NOW + 1), []),
     ):
         assert [one.state for one in list_changes(changes, fleet_of(report), NOW + 9)] == states, report
 
@@ -124,5 +124,5 @@ def test_others_at_the_same_limit_are_found_even_if_the_chosen_entry_has_changed
     """The dialog for an account offered to move one agent alone: its entry had been stamped while it was open."""
     fleet = fleet_of(HIT, HIT, HIT)
     first, *others = get_roster(fleet)
-    stamped = first._replace(entry=first.entry._replace(last_seen=format_timestamp(NOW)))
+    stamped = first.replace(entry=first.entry.replace(last_seen=format_timestamp(NOW)))
     assert list_agents_at_same_usage_limit(fleet, stamped, NOW) == others

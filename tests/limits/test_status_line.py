@@ -86,7 +86,7 @@ def test_nearest_status_line_of_several_files_runs_and_ours_is_left_out_if_in_do
             "statusLine": {**OWN, "command": name}
         }
     assert not arguments(below="/package")
-    assert not arguments(claude.TABLE._replace(start=("--settings=mine.json",)))
+    assert not arguments(claude.TABLE.replace(start=("--settings=mine.json",)))
     for broken in ("{", {"statusLine": "date"}, {"statusLine": None}, {"statusLine": {"command": 1}}):
         machine.write("../Api/.claude/settings.local.json", broken)
         assert not arguments()

@@ -177,7 +177,7 @@ async def test_hand_over_that_cannot_work_is_refused_and_the_agent_keeps_running
     assert "restarted meanwhile" in await refusal(HandOverWork("api", "codex", notes="/earlier.md"))
     monkeypatch.setattr(hand_over_notes, "write_notes", lambda *_: os.stat(custom / "missing"))
     assert "could not be passed on" in await refusal()
-    engine.show(session=SESSION._replace(worktree="/elsewhere"))
+    engine.show(session=SESSION.replace(worktree="/elsewhere"))
     assert "has moved" in await refusal()
     rows.update(agent="none")
     assert "Only an agent" in await refusal()
@@ -349,11 +349,11 @@ async def test_notes_leave_out_the_answers_if_they_may_quote_a_denied_file(
 
 async def test_notes_that_leave_out_the_answers_also_leave_out_the_checks_output(stopped_engine, tmp_path):
     stopped_engine.show(root=f"{tmp_path}/missing\x1b")
-    agent = stopped_engine.agent._replace(check=WorkCheck(CheckState.FAILED, "KEY=made-up"))
+    agent = stopped_engine.agent.replace(check=WorkCheck(CheckState.FAILED, "KEY=made-up"))
     with_output, without = (hand_over_notes._describe_work(agent, has_output=value) for value in (True, False))
     assert ("made-up" in with_output, "made-up" in without, "\x1b" in without) == (True, False, False)
 
 
 async def test_first_prompt_has_no_control_characters_from_the_title(stopped_engine):
-    stopped_engine.show(session=SESSION._replace(title="Fix\x1b[2J it"))
+    stopped_engine.show(session=SESSION.replace(title="Fix\x1b[2J it"))
     assert hand_over_notes.build_first_prompt(stopped_engine.agent, "/notes.md").isprintable()

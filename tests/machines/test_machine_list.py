@@ -110,7 +110,7 @@ def test_machine_whose_target_or_name_is_not_plain_is_refused(target):
 @pytest.mark.usefixtures("play")
 def test_nothing_is_installed_or_stored_if_the_name_belongs_to_another_machine(home):
     stored.save_machine(home, os.environ, ATLAS)
-    other = ATLAS._replace(target="elsewhere")
+    other = ATLAS.replace(target="elsewhere")
     with pytest.raises(RefusedError, match="already stands for"):
         adding.add_machine(home, os.environ, other)
     with pytest.raises(RefusedError, match="already stands for"):

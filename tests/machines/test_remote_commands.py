@@ -156,7 +156,7 @@ def test_remote_spawn_needs_a_folder_and_gives_back_an_undelivered_task(run, atl
 
 
 def test_wait_for_a_remote_agent_ends_only_on_a_known_outcome(atlas, capfd):
-    home = get_current_comm_home()._replace(clock=JumpingClock())
+    home = get_current_comm_home().replace(clock=JumpingClock())
     agent = remote_agents.find_remote_agent(home, "a@atlas", None)
     for atlas.reply in (MachineUnreachable("offline"), {"outcome": "unheard of", "status": "a\rb"}):
         assert wait.RemoteAgentWaiter(home, agent).wait_and_report(0, as_json=False) == 124

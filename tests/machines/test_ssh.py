@@ -45,7 +45,7 @@ def test_ssh_gets_our_timeouts_only_where_the_user_has_set_none(comm_home, confi
 def test_remote_shell_runs_no_odd_argument_or_stored_path_as_code():
     word = "a'; echo run; '$HOME"
     assert subprocess.check_output(["sh", "-c", f"printf %s {ssh.quote_for_login_shell(word)}"], text=True) == word
-    assert "reboot" not in ssh.build_remote_command(ATLAS._replace(program="/bin/$(reboot)"), ["list"])
+    assert "reboot" not in ssh.build_remote_command(ATLAS.replace(program="/bin/$(reboot)"), ["list"])
 
 
 @pytest.mark.guard

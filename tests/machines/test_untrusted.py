@@ -53,7 +53,7 @@ async def test_only_harmless_data_is_kept_from_a_state_with_escapes_commands_and
         kept = client.fleet.sessions["k"]
         assert (kept.id, kept.attach, kept.pane, kept.tmux_socket) == ("␛]52;c;x␇", "", "", "")
         assert time.gmtime(kept.finished)
-        assert client.fleet.rows["r"].last_session == kept._replace(finished=0.0)
+        assert client.fleet.rows["r"].last_session == kept.replace(finished=0.0)
         assert 1000 <= client.now() < 2000, "ages are measured on the other machine's clock"
     assert not os.path.exists(os.environ["SOT_COMM_HOME"])
 

@@ -37,7 +37,7 @@ class PreparedRepository:
         self.b = self.tree("b")
         self.git_folder = self.main / ".git"
         self.log = root / "log"
-        self.home = get_current_comm_home()._replace(clock=JumpingClock())
+        self.home = get_current_comm_home().replace(clock=JumpingClock())
         self.occupants = []
         self.ended = []
         self.printed = []
@@ -117,9 +117,9 @@ class PreparedRepository:
         plan = self._planned[name]
         if self._is_configured:
             entries = project.read_git_config(str(self.main))
-            plan = plan._replace(config=dict(entries), settings=project.parse_project_settings(entries))
+            plan = plan.replace(config=dict(entries), settings=project.parse_project_settings(entries))
         found = hooks.find_hooks(plan.checkout, plan.common, {}, plan.onto)
-        return plan._replace(hooks=found, settings=plan.settings._replace(**settings))
+        return plan.replace(hooks=found, settings=plan.settings.replace(**settings))
 
     def head(self, name="a"):
         """Return the commit at which a worktree starts."""
@@ -128,9 +128,7 @@ class PreparedRepository:
     def replan(self, name="a", **work_tree):
         """Plan the merge of a worktree's commits only."""
         work_tree = {"head": work_tree.get("head") or self.tip(f"wt/{name}"), **work_tree}
-        return planning.plan_merge_of_committed_work(
-            self._planned[name].work_tree._replace(**work_tree), self.occupants
-        )
+        return planning.plan_merge_of_committed_work(self._planned[name].work_tree.replace(**work_tree), self.occupants)
 
     def plan(self, folder, *, clean=False, **options):
         return planning.plan_merge(self.home, str(folder), self.occupants, clean=clean, **options)
@@ -144,7 +142,7 @@ def build_task(plan, method="merge", *, clean=False, **options):
 
 
 def with_commits(plan, **facts):
-    return plan._replace(commits=plan.commits._replace(**facts))
+    return plan.replace(commits=plan.commits.replace(**facts))
 
 
 def catch_stop(function, *args, **options):

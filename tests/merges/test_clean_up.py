@@ -52,7 +52,7 @@ def test_cleanup_prediction_ends_only_an_idle_agent_in_our_terminal(repo, comm_h
     put_entries(comm_home, api={"root": str(repo.a), "last_seen": format_timestamp(repo.home.clock.now())})
     assert "has not finished its turn" in predict(repo, agent(repo, in_turn=True))
     assert "may still be busy" in predict(repo, agent(repo, at_rest=False))
-    assert "is running npm run dev" in predict(repo, agent(repo, at_rest=False)._replace(command="npm run dev"))
+    assert "is running npm run dev" in predict(repo, agent(repo, at_rest=False).replace(command="npm run dev"))
     assert "@api is running there" in predict(repo, agent(repo, row=""))
     assert predict(repo, agent(repo)) == ""
 
@@ -97,7 +97,7 @@ def test_no_ignored_file_is_offered_for_deletion_in_a_worktree_that_is_not_ours(
 
 
 def clean_up(repo, *confirmed, context=None, **facts):
-    plan = repo.planned()._replace(**{"keep_reason": "", "rows": confirmed, **facts})
+    plan = repo.planned().replace(**{"keep_reason": "", "rows": confirmed, **facts})
     return steps.clean_up_after_merge(context or repo.context, plan, MergeOptions("merge"), repo.head())
 
 
@@ -106,11 +106,11 @@ def test_cleanup_ends_no_agent_if_the_worktree_must_stay(repo):
     assert "1 commit is not in main" in clean_up(repo)
     repo.git("merge", "wt/a")
     assert clean_up(repo, idle, keep_reason="the plan kept it") == "Its folder stays: the plan kept it"
-    for changed in (idle._replace(in_turn=True), idle._replace(at_rest=False), idle._replace(row="new")):
+    for changed in (idle.replace(in_turn=True), idle.replace(at_rest=False), idle.replace(row="new")):
         repo.occupants[:] = [changed]
         assert "api has started working there" in clean_up(repo, idle)
     repo.occupants[:] = [idle]
-    stuck = repo.context._replace(end_row=raising(RefusedError("It would not end")))
+    stuck = repo.context.replace(end_row=raising(RefusedError("It would not end")))
     assert "It would not end" in clean_up(repo, idle, context=stuck)
     repo.write(repo.a, {"loose": ""})
     assert "1 file is not committed" in clean_up(repo, idle)
@@ -120,7 +120,7 @@ def test_cleanup_ends_no_agent_if_the_worktree_must_stay(repo):
 def test_cleanup_keeps_a_branch_that_is_not_as_shown(repo):
     repo.git("merge", repo.commit(repo.a, {"later": ""}))
     assert "wt/a has changed since" in clean_up(repo)
-    shown = with_commits(repo.planned(), own=())._replace(keep_reason="")
+    shown = with_commits(repo.planned(), own=()).replace(keep_reason="")
     assert "since you looked" in steps.clean_up_landed_merge(repo.context, shown, MergeOptions("merge"))
     assert repo.a.exists()
 
@@ -138,7 +138,7 @@ def test_safe_cleanup_ends_the_agents_runs_the_teardown_and_removes_the_worktree
     repo.git("merge", "wt/a")
     repo.set_origin("a", start=repo.head())  # a worktree without commits goes too
     repo.configure(teardown=(teardown := f"echo down >{repo.log}"))
-    context = repo.context._replace(end_row=end_row)
+    context = repo.context.replace(end_row=end_row)
     consent = RemovalConsent(teardown=teardown)
     message = clean_up(repo, agent(repo), agent(repo, row="shell"), context=context, consent=consent)
     assert (message, repo.ended, repo.read_log()) == ("Removed its worktree and branch", ["r", "shell"], ["down"])

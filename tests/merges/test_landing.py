@@ -179,7 +179,7 @@ def test_file_that_changed_after_it_was_shown_is_not_committed(project):
 def test_landing_is_refused_if_its_command_or_commits_are_not_those_shown(project, tmp_path):
     project.agent("a")
     task = plan_task(project, "a")
-    assert land_in_process(task._replace(commit_count=0)) == [MergeFailureReason.BRANCH_CHANGED]
+    assert land_in_process(task.replace(commit_count=0)) == [MergeFailureReason.BRANCH_CHANGED]
     project.git("config", "sot-tui.check", f"touch {tmp_path}/ran")
     assert (land_in_process(task), (tmp_path / "ran").exists()) == ([MergeFailureReason.BRANCH_CHANGED], False)
 
@@ -193,7 +193,7 @@ def test_landing_leaves_the_files_and_folder_of_an_agent_that_began_a_turn_since
         MergeFailureReason.BRANCH_CHANGED
     ]
     (tree / "loose").unlink()
-    task = plan_task(project, "a")._replace(options=MergeOptions("merge", clean=True))
+    task = plan_task(project, "a").replace(options=MergeOptions("merge", clean=True))
     assert (land_in_process(task, occupants=[working]), tree.exists()) == ([None], True)
 
 

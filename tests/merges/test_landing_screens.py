@@ -45,7 +45,7 @@ def test_branch_is_called_by_its_title_unless_the_branch_itself_is_meant(text, i
 def test_status_line_says_what_was_cleaned_up_and_what_is_not_pushed():
     texts = ("Merged it. Not pushed: main is 9 commits ahead of origin/main", "It has no commits to merge into main")
     done = MergeQueueEntry("", "", "", "", "main", state=MergeState.MERGED, since=NOW)
-    fleet = MergeScene().fleet._replace(merges={text: done._replace(text=text) for text in texts})
+    fleet = MergeScene().fleet.replace(merges={text: done.replace(text=text) for text in texts})
     expected = "1 merged, 1 cleaned up · Not pushed: main is 9 commits ahead of origin/main"
     assert format_merge_queue_status(fleet, NOW, lambda _: None).message == expected
 
@@ -115,10 +115,10 @@ async def test_landing_of_several_also_cleans_up_an_accepted_task_that_changed_n
     scene.answers[PreviewMerges] = plan
     checks = dict(scene.fleet.checks)
     for key in ("row:shop-wt-report", "row:shop-wt-unread"):
-        checks[key] = checks[key]._replace(state=CheckState.NO_CHANGES)
+        checks[key] = checks[key].replace(state=CheckState.NO_CHANGES)
     started = {key: StartedTask(key.replace("row:shop-wt-", "task:")) for key in checks}
     accepted = Decision(accepted_version="report", version="report", decided_at=NOW, read_at=NOW)
-    scene.show(scene.fleet._replace(checks=checks, started_tasks=started, decisions={"task:report": accepted}))
+    scene.show(scene.fleet.replace(checks=checks, started_tasks=started, decisions={"task:report": accepted}))
     async with open_scene(scene, (80, 24)) as opened:
         await opened.app.push_screen(MergeDialog(opened.app.machine_state, "row:shop-wt-ledger", "row:shop-wt-search"))
         await sees(opened, "Merge 2 tasks into main?", "1 has nothing to merge", "removes 3 worktrees")

@@ -160,7 +160,7 @@ def test_rehearsal_runs_no_unapproved_command_and_changes_nothing(repo, bench):
     (result,) = landing.rehearse_tasks(repo.context, [task], run_commands=False)
     assert (repo.files(result.commit), repo.git("for-each-ref")) == (["a", "loose"], before)
     plan = repo.planned()
-    plan = plan._replace(result=plan.result._replace(lock_files=(LockConflict("uv.lock", "uv lock", ("", "", "")),)))
+    plan = plan.replace(result=plan.result.replace(lock_files=(LockConflict("uv.lock", "uv lock", ("", "", "")),)))
     repo.write(repo.main, {"a": "mine\n"})
     (result,) = landing.rehearse_tasks(repo.context, [build_task(plan)], run_commands=False)
     assert "would overwrite a" in result.message
@@ -170,7 +170,7 @@ def test_rehearsal_runs_no_unapproved_command_and_changes_nothing(repo, bench):
 @pytest.mark.parametrize("run", [landing.land_tasks, landing.rehearse_tasks])
 def test_landing_waits_while_another_holds_the_lock(repo, bench, run):
     repo.write(repo.git_folder, {"sot-tui/merge-lock": ""})
-    context = repo.context._replace(is_cancelled=lambda: bool(repo.home.clock.slept))
+    context = repo.context.replace(is_cancelled=lambda: bool(repo.home.clock.slept))
     with (repo.git_folder / "sot-tui/merge-lock").open() as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         assert (list_failures(run(context, [build_task(repo.planned())])), bench.built) == ([CANCELLED], [])
@@ -180,14 +180,14 @@ def test_each_target_gets_its_own_landing_and_files_of_the_main_checkout_go_firs
     plan = repo.planned()
     groups = []
     others = ({}, {"target": "next"}, {"common": "/other"}, {}, {"source": plan.repo.main})
-    tasks = [build_task(plan._replace(**facts), message=str(at)) for at, facts in enumerate(others)]
+    tasks = [build_task(plan.replace(**facts), message=str(at)) for at, facts in enumerate(others)]
     assert landing._run_for_each_target(tasks, lambda group: groups.append(group) or group) == tasks
     assert ["".join(task.options.message for task in group) for group in groups] == ["4", "03", "1", "2"]
 
 
 def test_landing_starts_from_a_newer_commit_only_if_the_tasks_agree_on_it(repo):
     def choose_start(*starts, onto=repo.base):
-        tasks = [build_task(with_commits(repo.planned()._replace(onto=onto), start=start)) for start in starts]
+        tasks = [build_task(with_commits(repo.planned().replace(onto=onto), start=start)) for start in starts]
         return landing._Landing(repo.context, tasks)._choose_start(repo.base)
 
     assert choose_start(repo.base, repo.head()) == repo.head()

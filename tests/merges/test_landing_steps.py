@@ -19,7 +19,7 @@ CHANGED = MergeFailureReason.BRANCH_CHANGED
 @pytest.fixture
 def fresh(repo, monkeypatch):
     """What a new plan would be."""
-    fresh = SimpleNamespace(plan=repo.planned()._replace(shortstat="fresh"))
+    fresh = SimpleNamespace(plan=repo.planned().replace(shortstat="fresh"))
     monkeypatch.setattr(planning, "plan_merge_of_committed_work", lambda *_, **__: fresh.plan)
     return fresh
 
@@ -27,7 +27,7 @@ def fresh(repo, monkeypatch):
 @pytest.mark.usefixtures("fresh")
 def test_plan_is_made_again_if_anything_that_it_depends_on_may_have_changed(repo):
     def update(onto=repo.base, replaced=(), **facts):
-        return steps.update_plan(repo.context, repo.planned()._replace(**facts), onto, replaced, repair=False)
+        return steps.update_plan(repo.context, repo.planned().replace(**facts), onto, replaced, repair=False)
 
     assert update().shortstat != "fresh"
     repo.occupants.append(AgentOrShellInFolder("api", str(repo.a), in_turn=True))
@@ -42,7 +42,7 @@ def test_plan_is_made_again_if_anything_that_it_depends_on_may_have_changed(repo
 def test_interrupted_merge_is_repaired_only_by_a_real_merge_into_an_idle_folder(repo, fresh):
     repo.write(repo.main, {"a": "a\n", f".git/{fast_forward.JOURNAL_FILE}": f"{repo.base} {repo.head()} 1"})
     for repair, blocker, is_kept in ((False, "", True), (True, "Busy", True), (True, "", False)):
-        fresh.plan = fresh.plan._replace(interrupted=True, target_blocker=blocker)
+        fresh.plan = fresh.plan.replace(interrupted=True, target_blocker=blocker)
         steps.update_plan(repo.context, fresh.plan, repo.base, (), repair=repair)
         assert (repo.main / "a").exists() == is_kept
 
@@ -60,13 +60,13 @@ def commit_files(repo, plan, context=None, **options):
 
 def with_files(plan, *names):
     fingerprint = uncommitted.fingerprint_files(plan.source.path, names)
-    return plan._replace(uncommitted_files=names, uncommitted_fingerprint=fingerprint)
+    return plan.replace(uncommitted_files=names, uncommitted_fingerprint=fingerprint)
 
 
 def test_nothing_is_committed_if_cancelled_or_if_the_worktree_is_not_as_shown(repo):
     repo.write(repo.a, {"loose": ""})
     plan = with_files(repo.planned(), "loose")
-    cancelled = repo.context._replace(is_cancelled=lambda: True)
+    cancelled = repo.context.replace(is_cancelled=lambda: True)
     assert catch_stop(commit_files, repo, plan, cancelled).failure is CANCELLED
     for name in ("unseen", f"{plan.work_tree.git_folder}/BISECT_LOG"):
         repo.write(repo.a, {name: ""})
@@ -96,6 +96,6 @@ def test_commit_in_the_main_checkout_leaves_other_staged_files_staged(repo):
     repo.write(repo.main, {"one": "chosen\n", "mine": ""})
     repo.git("add", "mine")
     plan = repo.planned()
-    assert repo.files(commit_files(repo, with_files(plan._replace(source=plan.repo.main), "one"))) == []
+    assert repo.files(commit_files(repo, with_files(plan.replace(source=plan.repo.main), "one"))) == []
     uncommitted.reset_index(str(repo.main), "HEAD", ())
     assert repo.git("status", "--porcelain") == "A  mine"

@@ -240,7 +240,7 @@ async def test_right_dialog_opens_although_the_list_has_an_old_git_status(shop, 
         shop.git("add", ".")
         shop.git("commit", "-qm", "Commit by hand")
         await open_and_close("feat into main")
-        old = old._replace(has_files_to_commit=False)
+        old = old.replace(has_files_to_commit=False)
         shop.write(shop.work, {"next": "work"})
         await open_and_close("Commit 1 file to feat")
 

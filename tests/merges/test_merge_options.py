@@ -33,7 +33,7 @@ class MergeCommand:
         self.caller = SimpleNamespace(refusal=None, name="", row="own")
         self.not_user = ""
         self.fleet = fleet(registry_entries=agents({name: entry(root=str(repo.tree(name))) for name in "ab"}), mail={})
-        self.plans = {str(repo.tree(name)): repo.planned(name, check="make")._replace(keep_reason="") for name in "ab"}
+        self.plans = {str(repo.tree(name)): repo.planned(name, check="make").replace(keep_reason="") for name in "ab"}
         self.result = MergeResult(ok=True, message=FORGED)
         self.acts = []
         self.text = ""
@@ -101,7 +101,7 @@ def test_command_does_nothing_for_an_invalid_request(command, monkeypatch):
         assert command.run(line) == (2,)
     assert [command.run(f"--accepted {rest}") for rest in ("--undo", "--message Hi", "")] == [(2,), (2,), (1,)]
     assert (command.run("--undo @b"), command.run("--passed")) == ((1,), (1,))
-    command.undo = command.undo._replace(blocker="It was pushed")
+    command.undo = command.undo.replace(blocker="It was pushed")
     assert command.run("--undo") == (1,)
     command.caller.refusal = "It is another agent's address"
     assert command.run("@a") == (1,)
@@ -110,9 +110,9 @@ def test_command_does_nothing_for_an_invalid_request(command, monkeypatch):
 
 
 def test_nothing_is_merged_if_it_is_unknown_who_is_working(command, monkeypatch):
-    command.fleet = command.fleet._replace(service_failures=(ServiceFailure("rows", "No answer", 0),))
+    command.fleet = command.fleet.replace(service_failures=(ServiceFailure("rows", "No answer", 0),))
     assert (command.run("@a"), "does not answer" in command.text) == ((1,), True)
-    command.fleet = command.fleet._replace(service_failures=())
+    command.fleet = command.fleet.replace(service_failures=())
     monkeypatch.setattr(registry, "read_registry", lambda _: registry.RegistryReadFailed(missing=False, why="damaged"))
     assert (command.run("@a"), "could not be read" in command.text) == ((1,), True)
 
@@ -139,7 +139,7 @@ def test_agent_is_refused_before_anything_is_planned(command, monkeypatch, line)
 
 
 def test_uncommitted_files_are_left_out_unless_asked_for(repo, command):
-    command.plans[str(repo.a)] = command.plans[str(repo.a)]._replace(uncommitted_files=(FORGED,))
+    command.plans[str(repo.a)] = command.plans[str(repo.a)].replace(uncommitted_files=(FORGED,))
     command.run("@a")
     ((_, options, _),) = command.tasks
     assert options.commit_message == ""
@@ -155,7 +155,7 @@ def test_agent_that_does_not_end_stops_the_clean_up(command, monkeypatch):
 
 @pytest.mark.parametrize("problem", ["cannot be planned", "follows another task"])
 def test_other_task_lands_if_one_of_several_cannot(repo, command, monkeypatch, problem):
-    follower = command.plans[str(repo.b)]._replace(target="wt/c")
+    follower = command.plans[str(repo.b)].replace(target="wt/c")
     command.plans[str(repo.b)] = follower if problem == "follows another task" else None
     passed = merge.agent_lookup.resolve_agent(repo.home, command.fleet, "b")
     monkeypatch.setattr(merge_selection, "list_passed_tasks", lambda *_: [passed])
@@ -213,7 +213,7 @@ def test_plan_and_result_call_a_task_by_its_title_and_its_branch(repo, command, 
 
 
 def test_commit_option_also_holds_for_an_agent_that_is_merged_beside_a_combined_request(repo, command, monkeypatch):
-    command.plans[str(repo.b)] = command.plans[str(repo.b)]._replace(uncommitted_files=("notes",))
+    command.plans[str(repo.b)] = command.plans[str(repo.b)].replace(uncommitted_files=("notes",))
     monkeypatch.setattr(merge.combined_request, "goes_together", lambda agent, _: agent.address == "a")
     monkeypatch.setattr(merge.combined_request, "plan_requests", lambda _: [])
     assert command.run("@a @b --commit-message Notes") == (0, "land", "land")

@@ -217,9 +217,9 @@ async def test_start_form_offers_a_worktree_that_has_no_agent(project, comm_home
 
 async def test_failure_names_what_merged_when_the_list_overflows():
     merged = MergeQueueEntry("0", "gone", "shop/tax", "wt/tax", "main", state=MergeState.MERGED, commit="1")
-    failed = {str(number): merged._replace(id=str(number), state=MergeState.FAILED) for number in range(1, 13)}
+    failed = {str(number): merged.replace(id=str(number), state=MergeState.FAILED) for number in range(1, 13)}
     scene = MergeScene()
-    scene.show(scene.fleet._replace(merges={"0": merged._replace(title="Round tax per line"), **failed}))
+    scene.show(scene.fleet.replace(merges={"0": merged.replace(title="Round tax per line"), **failed}))
     async with open_scene(scene, (80, 24), "sot-dark") as opened:
         await press(opened, "L")
         await sees(opened, "Merged without it: Round tax per line")

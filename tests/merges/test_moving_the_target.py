@@ -172,7 +172,7 @@ def test_merge_waits_for_the_lock_while_another_runs_or_is_ahead_of_it(repo, hel
 
 
 def test_merge_stops_if_it_is_cancelled_while_waiting_for_the_lock(repo):
-    context = repo.context._replace(is_cancelled=lambda: bool(repo.home.clock.slept))
+    context = repo.context.replace(is_cancelled=lambda: bool(repo.home.clock.slept))
     common = str(repo.git_folder)
     with ExitStack() as stack:
         hold(stack, repo.git_folder / "sot-tui/merge-lock")
@@ -191,14 +191,14 @@ def test_blocker_says_why_the_checkout_of_the_target_is_unusable(repo):
     trees = repo.planned().repo
     main = trees.main
     other = trees.linked[0]
-    twice = trees._replace(linked=(other._replace(branch="main"),))
+    twice = trees.replace(linked=(other.replace(branch="main"),))
     assert "Switch one of them" in inspect(repo, trees=twice).blocker
-    assert "which is gone" in inspect(repo, trees=trees._replace(main=main._replace(missing=True))).blocker
-    assert inspect(repo, trees=trees._replace(main=main._replace(bare=True))).folder == ""
+    assert "which is gone" in inspect(repo, trees=trees.replace(main=main.replace(missing=True))).blocker
+    assert inspect(repo, trees=trees.replace(main=main.replace(bare=True))).folder == ""
     repo.write(repo.git_folder, {"index.lock": ""})
     assert "git has locked" in inspect(repo).blocker
     repo.write(repo.git_folder, {"rebase-merge/head-name": "refs/heads/main\n"})
-    assert "a rebase is under way" in inspect(repo, trees=trees._replace(main=main._replace(branch=""))).blocker
+    assert "a rebase is under way" in inspect(repo, trees=trees.replace(main=main.replace(branch=""))).blocker
 
 
 def test_working_agent_blocks_the_target_only_if_it_is_in_that_checkout(repo):
@@ -226,7 +226,7 @@ def test_plan_says_what_is_in_the_way_if_the_target_folder_is_in_use(project):
     tree = project.agent("a", {"one": "theirs\n"})
     agent = AgentOrShellInFolder("api", str(project.work))
     assert find_blocker(agent) == ""
-    assert "where api is working" in find_blocker(agent._replace(in_turn=True))
+    assert "where api is working" in find_blocker(agent.replace(in_turn=True))
     project.write(project.work, {"one": "mine\n"})
     assert "has uncommitted changes to one" in find_blocker()
     project.git("checkout", "one")
@@ -243,11 +243,11 @@ def built_task(plan, method="merge", commit=""):
 
 
 def test_nothing_moves_if_cancelled_or_if_an_earlier_task_would_overwrite_a_file(repo):
-    cancelled = repo.context._replace(is_cancelled=lambda: True)
+    cancelled = repo.context.replace(is_cancelled=lambda: True)
     result = catch_stop(moving.move_target, cancelled, [built_task(repo.planned())], repo.base)
     assert result.failure is MergeFailureReason.CANCELLED
     repo.write(repo.main, {"a": "mine\n"})
-    last = built_task(repo.planned("b")._replace(onto=repo.head("b")), commit=repo.head())
+    last = built_task(repo.planned("b").replace(onto=repo.head("b")), commit=repo.head())
     assert "would overwrite a" in catch_stop(moving.move_target, repo.context, [last], repo.base).message
     assert repo.tip() == repo.base
 
@@ -278,7 +278,7 @@ def test_move_does_not_overwrite_a_target_ref_that_has_just_moved(repo):
     with pytest.raises(RefusedError):
         moving.move_target(repo.context, [built_task(repo.planned())], repo.base)
     plan = repo.planned()
-    in_place = plan._replace(source=plan.repo.main, uncommitted_fingerprint=uncommitted.fingerprint_files("", ()))
+    in_place = plan.replace(source=plan.repo.main, uncommitted_fingerprint=uncommitted.fingerprint_files("", ()))
     with pytest.raises(RefusedError, match="but expected"):
         moving.land_commit(in_place, built_task(plan).built)
     assert repo.tip() == repo.head("b")
@@ -303,7 +303,7 @@ def test_record_lookup_waits_for_the_git_of_a_killed_merge_that_still_runs(repo)
 
 def test_event_is_logged_as_one_inert_line_in_one_place(repo):
     records.log_merge_event(repo.context, "/src", "by the engine", succeeded=True)
-    records.log_merge_event(repo.context._replace(log=None), "/src", "wt/a\n\x1b[2Jforged", succeeded=True)
+    records.log_merge_event(repo.context.replace(log=None), "/src", "wt/a\n\x1b[2Jforged", succeeded=True)
     with open(paths.events_log_path(os.environ), encoding="utf-8") as log:
         (line,) = log
     assert ("wt/a" in line, "\x1b" in line, len(repo.events)) == (True, False, 1)

@@ -278,7 +278,7 @@ class World:
             options = plans.MergeOptions(
                 method, clean=False, commit_message=f"Rest {len(self.log)} of {plan.source.branch}"
             )
-            merges.append(landing.MergeTask(plan._replace(target="main"), options, 99))
+            merges.append(landing.MergeTask(plan.replace(target="main"), options, 99))
         self.count_down("the plan")
         builds = self.dice.randint(1, 2)
         results = dict(zip(ordered, landing.land_tasks(self.context, merges, builds), strict=True))

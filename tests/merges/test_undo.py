@@ -141,7 +141,7 @@ def record(repo, name="a", **facts):
     merge = records.MergeRecord(
         name, "", "the user", "merge", f"wt/{name}", tip, str(repo.tree(name)), "main", repo.base, tip, origin,
         f"refs/heads/wt/{name}",
-    )._replace(**facts)  # fmt: skip
+    ).replace(**facts)  # fmt: skip
     records.add_merge_records(repo.home, str(repo.git_folder), [merge])
     return merge
 
@@ -254,9 +254,9 @@ def test_undo_restores_the_branch_and_says_so_if_the_worktree_cannot_come_back(r
 def test_undo_moves_nothing_if_things_have_changed_since_it_was_shown(repo):
     merge = land(repo)
     shown = plan_undo(repo)
-    other = undo.execute_undo(repo.context, shown._replace(landing=(merge._replace(id="earlier"),)))
+    other = undo.execute_undo(repo.context, shown.replace(landing=(merge.replace(id="earlier"),)))
     assert "another one now" in other.message
-    unknown = repo.context._replace(list_occupants=raising(RefusedError("It is not known who is working")))
+    unknown = repo.context.replace(list_occupants=raising(RefusedError("It is not known who is working")))
     assert "not known who" in undo.execute_undo(unknown, shown).message
     repo.write(repo.main, {"a": None, f".git/{fast_forward.JOURNAL_FILE}": f"{repo.head()} {repo.base} 2"})
     repo.git("switch", "--detach", "main", at=repo.b)

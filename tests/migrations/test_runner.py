@@ -108,7 +108,7 @@ def test_unreadable_file_is_converted_once_it_can_be_read(tmp_path):
     data = make_data(tmp_path, FailingDisk())
     migrate(data)
     assert read(tmp_path / "b.json") == NEW
-    migrate(data._replace(disk=Disk()))
+    migrate(data.replace(disk=Disk()))
     assert read(tmp_path / "a.json") == NEW
 
 

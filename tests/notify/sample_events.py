@@ -24,8 +24,8 @@ PI_TURN = NotifyEvent(
     agent_type="",
     goal_active=False,
 )
-STOP = PI_TURN._replace(harness="claude-code", source_event="Stop")
-PERMISSION_REQUEST = PI_TURN._replace(
+STOP = PI_TURN.replace(harness="claude-code", source_event="Stop")
+PERMISSION_REQUEST = PI_TURN.replace(
     harness="claude-code",
     kind="input",
     source_event="Notification",
@@ -35,8 +35,8 @@ PERMISSION_REQUEST = PI_TURN._replace(
     user="",
     assistant="",
 )
-SESSION_END = PERMISSION_REQUEST._replace(kind="cleanup", source_event="SessionEnd", notification_type="", message="")
-IDLE = PERMISSION_REQUEST._replace(kind="ignored", notification_type="idle_prompt")
+SESSION_END = PERMISSION_REQUEST.replace(kind="cleanup", source_event="SessionEnd", notification_type="", message="")
+IDLE = PERMISSION_REQUEST.replace(kind="ignored", notification_type="idle_prompt")
 
 
 def fields(event: NotifyEvent = PI_TURN, workspace: object = "earth:3", **top: object) -> dict[str, Any]:

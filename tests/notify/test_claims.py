@@ -48,7 +48,7 @@ def test_full_registry_evicts_the_oldest_claim_and_a_duplicate_does_not_refresh_
     """NFY-01, NCL-06, NCL-07: beyond 10,000 claims, each new one displaces the oldest."""
     clock = JumpingClock()
     claims = PushedTurnRegistry(clock)
-    keys = [K._replace(completion_id=str(number)) for number in range(10_001)]
+    keys = [K.replace(completion_id=str(number)) for number in range(10_001)]
     for key in keys[:2]:
         assert claims.reserve_turn_unless_duplicate(key)
         clock.advance(HOUR)
@@ -64,14 +64,14 @@ def test_full_registry_evicts_the_oldest_claim_and_a_duplicate_does_not_refresh_
 def test_claims_of_different_sessions_or_harnesses_are_independent() -> None:
     """NCL-02, NCL-04: two events are duplicates only if harness, session and completion id all match."""
     claims = PushedTurnRegistry(JumpingClock())
-    others = [K, K._replace(session_id="s2"), K._replace(harness="claude-code"), K._replace(completion_id="y")]
+    others = [K, K.replace(session_id="s2"), K.replace(harness="claude-code"), K.replace(completion_id="y")]
     assert all(claims.reserve_turn_unless_duplicate(key) for key in others)
 
 
 def test_claim_key_does_not_depend_on_the_text() -> None:
     """NCL-02: changing the text does not change the claim's key."""
     assert make_finished_turn_key(PI_TURN) == make_finished_turn_key(
-        PI_TURN._replace(assistant="else", user="", cwd="/")
+        PI_TURN.replace(assistant="else", user="", cwd="/")
     )
 
 

@@ -84,9 +84,9 @@ def test_environment_of_the_program_has_no_push_secrets(tmp_path: Path) -> None:
 
 
 def test_program_is_not_started_for_an_invalid_text(tmp_path: Path) -> None:
-    assert encode_summary_request(SummaryCommandConfig("x", "p", "m", "low"), PI_TURN._replace(user="\ud800")) is None
+    assert encode_summary_request(SummaryCommandConfig("x", "p", "m", "low"), PI_TURN.replace(user="\ud800")) is None
     model = write_summary_program(tmp_path, f"open({str(tmp_path / 'ran')!r}, 'w')")
-    got = SummaryCommandRunner(model, {}, SystemClock()).compose(PI_TURN._replace(user="\ud800"))
+    got = SummaryCommandRunner(model, {}, SystemClock()).compose(PI_TURN.replace(user="\ud800"))
     assert got == GeneratedPushSummary(error="invalid compose request")
     assert SummaryCommandRunner(model, {}, SystemClock()).compose(PI_TURN, "L" * 121).error == "invalid compose request"
     assert encode_summary_request(model, PI_TURN, "月" * 40)
@@ -232,7 +232,7 @@ def test_hung_program_is_ended_with_its_children(tmp_path: Path) -> None:
     os.mkfifo(tmp_path / "held")
     holder = os.open(tmp_path / "held", os.O_RDONLY | os.O_NONBLOCK)
     try:
-        assert composed(model._replace(program=str(launch)), limit=1) == GeneratedPushSummary(error="helper timed out")
+        assert composed(model.replace(program=str(launch)), limit=1) == GeneratedPushSummary(error="helper timed out")
         os.set_blocking(holder, True)
         assert os.read(holder, 1) == b""  # nobody has it open any more
     finally:

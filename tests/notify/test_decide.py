@@ -16,32 +16,32 @@ from tests.notify.sample_events import IDLE, PERMISSION_REQUEST, PI_TURN, SESSIO
 @pytest.mark.parametrize(
     ("event", "said"),
     [
-        (STOP._replace(agent_id="a"), ("silent", "", "agent context")),
-        (STOP._replace(agent_type="a"), ("silent", "", "agent context")),
-        (SESSION_END._replace(agent_type="a"), ("silent", "", "agent context")),
+        (STOP.replace(agent_id="a"), ("silent", "", "agent context")),
+        (STOP.replace(agent_type="a"), ("silent", "", "agent context")),
+        (SESSION_END.replace(agent_type="a"), ("silent", "", "agent context")),
         (
-            PERMISSION_REQUEST._replace(notification_type="elicitation_dialog", agent_type="a"),
+            PERMISSION_REQUEST.replace(notification_type="elicitation_dialog", agent_type="a"),
             ("silent", "", "agent context"),
         ),
         (SESSION_END, ("silent", "", "session end")),
-        (STOP._replace(goal_active=True), ("silent", "", "goal active: deferring to built-in /goal")),
+        (STOP.replace(goal_active=True), ("silent", "", "goal active: deferring to built-in /goal")),
         (STOP, ("send", "done", "root completion")),
         (PI_TURN, ("send", "done", "root completion")),
         (PERMISSION_REQUEST, ("send", "blocked", "permission prompt")),
         (
-            PERMISSION_REQUEST._replace(notification_type="elicitation_dialog"),
+            PERMISSION_REQUEST.replace(notification_type="elicitation_dialog"),
             ("send", "blocked", "elicitation dialog"),
         ),
         (
-            PERMISSION_REQUEST._replace(notification_type="elicitation_url_dialog"),
+            PERMISSION_REQUEST.replace(notification_type="elicitation_url_dialog"),
             ("send", "blocked", "elicitation dialog"),
         ),
         (
-            PERMISSION_REQUEST._replace(notification_type="agent_needs_input"),
+            PERMISSION_REQUEST.replace(notification_type="agent_needs_input"),
             ("send", "blocked", "background session needs input"),
         ),
         (IDLE, ("silent", "", "unhandled notification type: idle_prompt")),
-        (IDLE._replace(source_event="SubagentStop"), ("silent", "", "unhandled event: SubagentStop")),
+        (IDLE.replace(source_event="SubagentStop"), ("silent", "", "unhandled event: SubagentStop")),
     ],
 )
 def test_each_row_of_the_decision_table_gives_its_outcome_and_exact_reason(
@@ -52,14 +52,14 @@ def test_each_row_of_the_decision_table_gives_its_outcome_and_exact_reason(
 
 @pytest.mark.parametrize("said", ["", "still working…", "approve this?", "ERROR"])
 def test_decision_does_not_depend_on_the_text(said: str) -> None:
-    assert decide_push(PI_TURN._replace(assistant=said, user=said)) == ("send", "done", "root completion")
+    assert decide_push(PI_TURN.replace(assistant=said, user=said)) == ("send", "done", "root completion")
 
 
 @pytest.mark.parametrize(
     "event",
     [
-        IDLE._replace(harness="pi", source_event="Stop"),
-        IDLE._replace(harness="pi", notification_type="permission_prompt"),
+        IDLE.replace(harness="pi", source_event="Stop"),
+        IDLE.replace(harness="pi", notification_type="permission_prompt"),
     ],
 )
 def test_d5_ignored_event_is_silent_whatever_its_source(event: NotifyEvent) -> None:
@@ -77,12 +77,12 @@ def test_d5_ignored_event_is_silent_whatever_its_source(event: NotifyEvent) -> N
     ],
 )
 def test_notice_for_an_input_event_without_a_message_says_what_is_needed(kind: str, body: str) -> None:
-    event = PERMISSION_REQUEST._replace(notification_type=kind, message="")
+    event = PERMISSION_REQUEST.replace(notification_type=kind, message="")
     assert build_push_for_hook_event(event, "blocked", "earth:3", "earth").body == body
 
 
 def test_completion_notice_is_titled_with_the_project_and_workspace() -> None:
-    event = PI_TURN._replace(cwd="/home/user/project")
+    event = PI_TURN.replace(cwd="/home/user/project")
     assert build_push_for_hook_event(event, "done", "earth:3", "earth") == PushNotification(
         "project · earth:3", "assistant", "done"
     )
@@ -90,7 +90,7 @@ def test_completion_notice_is_titled_with_the_project_and_workspace() -> None:
     assert (
         build_push_for_hook_event(event, "done", "", "earth", label="Fix the parser").title == "Fix the parser · earth"
     )
-    needs = PERMISSION_REQUEST._replace(notification_type="agent_needs_input")
+    needs = PERMISSION_REQUEST.replace(notification_type="agent_needs_input")
     assert build_push_for_hook_event(needs, "blocked", "earth:3", "earth").title == "project · earth"
 
 
@@ -103,7 +103,7 @@ def test_project_name_is_the_last_element_of_the_folder(cwd: str, name: str) -> 
 
 @pytest.mark.parametrize("said", ["", "```\n```", '{"a":1}', " \n "])
 def test_notice_says_turn_complete_if_the_assistant_said_nothing_readable(said: str) -> None:
-    assert build_push_for_hook_event(PI_TURN._replace(assistant=said), "done", "", "earth").body == "turn complete"
+    assert build_push_for_hook_event(PI_TURN.replace(assistant=said), "done", "", "earth").body == "turn complete"
 
 
 @pytest.mark.parametrize(
@@ -111,10 +111,10 @@ def test_notice_says_turn_complete_if_the_assistant_said_nothing_readable(said: 
     [
         (PI_TURN, True),
         (STOP, True),
-        (PI_TURN._replace(completion_id=""), False),
-        (PI_TURN._replace(session_id=""), False),
-        (PI_TURN._replace(agent_id="a"), False),
-        (STOP._replace(goal_active=True), False),
+        (PI_TURN.replace(completion_id=""), False),
+        (PI_TURN.replace(session_id=""), False),
+        (PI_TURN.replace(agent_id="a"), False),
+        (STOP.replace(goal_active=True), False),
         (PERMISSION_REQUEST, False),
         (SESSION_END, False),
     ],

@@ -206,8 +206,8 @@ async def test_engine_reports_a_running_notifyd_and_takes_over_when_it_ends(
             assert await asked(line(fields(PI_TURN))) == ACCEPTED
             assert await asyncio.to_thread(daemon.end) == 0
             await until_said(one, "the hooks' pushes are taken at")
-            assert await asked(line(fields(PI_TURN._replace(completion_id="c2")))) == ACCEPTED
-            assert await asked(line(fields(PI_TURN._replace(completion_id="c2")))) == DUPLICATE
+            assert await asked(line(fields(PI_TURN.replace(completion_id="c2")))) == ACCEPTED
+            assert await asked(line(fields(PI_TURN.replace(completion_id="c2")))) == DUPLICATE
             await eventually(lambda: len(log()) > 1, "both decisions")
             assert len(topic.requests) == 2
     finally:
@@ -222,7 +222,7 @@ async def test_exiting_engine_delivers_what_it_accepted_and_lets_a_notifyd_start
         await until_said(one, "the hooks' pushes are taken at")
         topic.lock.acquire()  # the topic answers nobody
         for number in range(20):
-            assert await asked(line(fields(PI_TURN._replace(completion_id=f"c{number}")))) == ACCEPTED
+            assert await asked(line(fields(PI_TURN.replace(completion_id=f"c{number}")))) == ACCEPTED
         asyncio.get_running_loop().call_later(0.3, topic.lock.release)
     assert len(topic.requests) == 20
     assert len(log()) == 20
@@ -459,7 +459,7 @@ async def test_changed_quiet_hours_apply_without_a_restart(
         assert await asked(line(fields(PI_TURN))) == ACCEPTED
         await until_said(one, "is held back until the quiet hours are over")
         set_up("quiet_hours = ")  # half of a file says nothing of the hours
-        assert await asked(line(fields(PI_TURN._replace(completion_id="c2")))) == ACCEPTED
+        assert await asked(line(fields(PI_TURN.replace(completion_id="c2")))) == ACCEPTED
         await eventually(lambda: len(log()) > 1, "the second decision")
         assert log()[-1]["reason"].endswith("(held back: quiet hours)")
         assert topic.requests == []

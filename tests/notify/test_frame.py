@@ -43,7 +43,7 @@ def test_encoded_frame_matches_the_reference_bytes() -> None:
 
 
 @pytest.mark.parametrize(
-    "event", [PI_TURN, STOP, STOP._replace(goal_active=True), PERMISSION_REQUEST, SESSION_END, IDLE]
+    "event", [PI_TURN, STOP, STOP.replace(goal_active=True), PERMISSION_REQUEST, SESSION_END, IDLE]
 )
 @pytest.mark.parametrize("dry_run", [False, True])
 def test_frame_of_any_legal_shape_survives_a_round_trip(event: NotifyEvent, dry_run: bool) -> None:
@@ -160,12 +160,12 @@ def test_texts_over_the_shared_budget_are_rejected() -> None:
 
 
 def test_ignored_event_is_accepted_at_its_limits_and_a_longer_message_is_rejected() -> None:
-    event = IDLE._replace(source_event="e" * 128, notification_type="n" * 128, message="m" * 160)
+    event = IDLE.replace(source_event="e" * 128, notification_type="n" * 128, message="m" * 160)
     assert frames.decode_request_frame(line(fields(event))).event == event
     for more in (
-        event._replace(message="m" * 161),
-        event._replace(source_event="e" * 129),
-        event._replace(notification_type="n" * 129),
+        event.replace(message="m" * 161),
+        event.replace(source_event="e" * 129),
+        event.replace(notification_type="n" * 129),
     ):
         refused(line(fields(more)))
 
@@ -173,23 +173,23 @@ def test_ignored_event_is_accepted_at_its_limits_and_a_longer_message_is_rejecte
 @pytest.mark.parametrize(
     "event",
     [
-        PI_TURN._replace(goal_active=True),
-        PI_TURN._replace(notification_type="x"),
-        STOP._replace(message="x"),
-        PERMISSION_REQUEST._replace(harness="pi"),
-        PERMISSION_REQUEST._replace(completion_id="x"),
-        PERMISSION_REQUEST._replace(user="x"),
-        PERMISSION_REQUEST._replace(notification_type="idle_prompt"),
-        PERMISSION_REQUEST._replace(message="**x**"),
-        PERMISSION_REQUEST._replace(goal_active=True),
-        SESSION_END._replace(message="x"),
-        SESSION_END._replace(notification_type="x"),
-        STOP._replace(kind="ignored"),
-        IDLE._replace(source_event="Stop", notification_type="", message=""),
-        IDLE._replace(source_event=""),
-        PI_TURN._replace(harness=""),
-        PI_TURN._replace(harness="codex"),
-        PI_TURN._replace(kind="other"),
+        PI_TURN.replace(goal_active=True),
+        PI_TURN.replace(notification_type="x"),
+        STOP.replace(message="x"),
+        PERMISSION_REQUEST.replace(harness="pi"),
+        PERMISSION_REQUEST.replace(completion_id="x"),
+        PERMISSION_REQUEST.replace(user="x"),
+        PERMISSION_REQUEST.replace(notification_type="idle_prompt"),
+        PERMISSION_REQUEST.replace(message="**x**"),
+        PERMISSION_REQUEST.replace(goal_active=True),
+        SESSION_END.replace(message="x"),
+        SESSION_END.replace(notification_type="x"),
+        STOP.replace(kind="ignored"),
+        IDLE.replace(source_event="Stop", notification_type="", message=""),
+        IDLE.replace(source_event=""),
+        PI_TURN.replace(harness=""),
+        PI_TURN.replace(harness="codex"),
+        PI_TURN.replace(kind="other"),
     ],
 )
 def test_event_of_an_invalid_shape_is_rejected(event: NotifyEvent) -> None:
@@ -210,7 +210,7 @@ def test_event_of_an_invalid_shape_is_rejected(event: NotifyEvent) -> None:
     ],
 )
 def test_ignored_event_is_accepted_if_its_triple_belongs_to_no_other_kind(harness: str, source: str, kind: str) -> None:
-    event = IDLE._replace(harness=harness, source_event=source, notification_type=kind)
+    event = IDLE.replace(harness=harness, source_event=source, notification_type=kind)
     assert frames.decode_request_frame(line(fields(event))).event == event
 
 
@@ -221,7 +221,7 @@ def test_completion_with_both_ids_empty_is_valid() -> None:
 
 def test_invalid_event_gives_a_fixed_error_message() -> None:
     with pytest.raises(events.InvalidNotifyEvent) as caught:
-        events.validate_event(PI_TURN._replace(session_id="SECRET\n"))
+        events.validate_event(PI_TURN.replace(session_id="SECRET\n"))
     assert caught.value.message == "notify: invalid prepared event"
 
 
@@ -241,7 +241,7 @@ def test_line_with_invalid_utf8_or_a_byte_order_mark_is_rejected(data: bytes) ->
 
 
 def test_longest_legal_event_fits_in_a_line() -> None:
-    event = STOP._replace(user="\x01" * 8192, assistant="", cwd="<" * 4096, session_id="s" * 256)
+    event = STOP.replace(user="\x01" * 8192, assistant="", cwd="<" * 4096, session_id="s" * 256)
     assert frames.decode_request_frame(frames.encode_request_frame(NotifyRequestFrame(event, ""))).event == event
 
 

@@ -87,7 +87,7 @@ def test_daemon_makes_the_texts_share_their_budget_at_every_length(topic: Script
                 said += "x" * (8192 - user + over - len(said.encode()))
                 if user + len(said.encode()) != 8192 + over:
                     continue  # there is no text of less than no bytes
-                event = PI_TURN._replace(user="x" * user, assistant=said, agent_id="silent")
+                event = PI_TURN.replace(user="x" * user, assistant=said, agent_id="silent")
                 assert daemon.answer(line(fields(event))) == (ACCEPTED if over <= 0 else REJECTED), (user, over)
     finally:
         daemon.kill()
@@ -116,7 +116,7 @@ def test_daemon_accepts_a_line_up_to_its_length_limit(topic: ScriptedNtfy) -> No
 def test_line_split_at_any_byte_is_one_request(topic: ScriptedNtfy) -> None:
     """NFR-03: the newline ends a request, even if the connection stays open."""
     daemon = Notifyd(topic.url)
-    whole = line(fields(IDLE._replace(cwd="/é/完/😀")))
+    whole = line(fields(IDLE.replace(cwd="/é/完/😀")))
     try:
         for first in range(1, len(whole), 100):
             with ExitStack() as stack:
@@ -245,11 +245,11 @@ class Fuzz:
         """Return the next event, which says what no log may hold, and a body that is like no other."""
         self.number += 1
         event = self.chance.choice([PI_TURN, PI_TURN, STOP, STOP, PERMISSION_REQUEST, IDLE])
-        event = event._replace(cwd=SECRET_CWD)
+        event = event.replace(cwd=SECRET_CWD)
         if event.kind == "completion":
             body = f"said {self.number}"
-            return event._replace(completion_id=f"c{self.number}", user="SECRET-PROMPT " * 3, assistant=body)
-        return event._replace(message=f"asked {self.number}")
+            return event.replace(completion_id=f"c{self.number}", user="SECRET-PROMPT " * 3, assistant=body)
+        return event.replace(message=f"asked {self.number}")
 
     def whole(self) -> bytes:
         return line(fields(self.event(), **({"dry_run": True} if self.chance.random() < 0.1 else {})))

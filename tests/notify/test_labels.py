@@ -47,7 +47,7 @@ def store(base: Path) -> SessionLabelStore:
 
 def turn(number: int, event: NotifyEvent = PI_TURN) -> NotifyEvent:
     """Return the completion of an exchange, with words of its own."""
-    return event._replace(completion_id=f"c{number}", user=f"question {number}")
+    return event.replace(completion_id=f"c{number}", user=f"question {number}")
 
 
 def file_of(base: Path) -> Path:
@@ -147,7 +147,7 @@ def test_failed_attempt_is_retried_for_a_different_text_but_not_for_the_same(
     base: Path, store: SessionLabelStore
 ) -> None:
     assert store.count_turn_and_plan_label_update(turn(1)).refresh
-    assert not store.count_turn_and_plan_label_update(turn(2)._replace(user="question 1")).refresh
+    assert not store.count_turn_and_plan_label_update(turn(2).replace(user="question 1")).refresh
     assert store.count_turn_and_plan_label_update(turn(3)).refresh
     assert (kept(base)["exchange_count"], kept(base)["label"]) == (3, "")
 
@@ -158,7 +158,7 @@ def test_text_that_was_never_tried_is_tried_even_if_an_earlier_exchange_had_it(
     named(store, turn(1))
     for number in (2, 3, 4):
         assert not store.count_turn_and_plan_label_update(turn(number)).refresh
-    assert store.count_turn_and_plan_label_update(turn(5)._replace(user="question 4")).refresh
+    assert store.count_turn_and_plan_label_update(turn(5).replace(user="question 4")).refresh
 
 
 def test_full_counter_makes_the_label_unavailable_and_writes_nothing(base: Path, store: SessionLabelStore) -> None:
@@ -347,9 +347,9 @@ def test_input_event_uses_the_session_label_as_its_title_and_leaves_the_file_alo
     before = seen(base / labels.FOLDER)
     title, body, entry = pushes.tell(PERMISSION_REQUEST)
     assert (title, body, entry["reason"]) == ("Name given 1 · earth:3", "Allow it?", "permission prompt")
-    assert pushes.tell(PERMISSION_REQUEST._replace(notification_type="agent_needs_input"))[0] == "Name given 1 · earth"
-    assert pushes.tell(PERMISSION_REQUEST._replace(session_id="other"))[0] == "project · earth:3"
-    assert pushes.tell(PERMISSION_REQUEST._replace(session_id=""))[0] == "project · earth:3"
+    assert pushes.tell(PERMISSION_REQUEST.replace(notification_type="agent_needs_input"))[0] == "Name given 1 · earth"
+    assert pushes.tell(PERMISSION_REQUEST.replace(session_id="other"))[0] == "project · earth:3"
+    assert pushes.tell(PERMISSION_REQUEST.replace(session_id=""))[0] == "project · earth:3"
     assert seen(base / labels.FOLDER) == before
     assert len(pushes.asked) == 1
 
@@ -363,7 +363,7 @@ def test_push_goes_without_a_label_if_the_store_is_not_private_and_the_log_says_
     assert (entry["composition_outcome"], entry["composition_error"]) == ("composed", "labels unavailable")
     assert pushes.asked == [{"current": "", "refresh": False}]
     assert pushes.tell(PERMISSION_REQUEST)[2]["reason"] == "permission prompt (labels unavailable)"
-    assert pushes.tell(PERMISSION_REQUEST._replace(session_id=""))[2]["reason"] == "permission prompt"
+    assert pushes.tell(PERMISSION_REQUEST.replace(session_id=""))[2]["reason"] == "permission prompt"
     assert os.listdir(base / labels.FOLDER) == []
 
 
@@ -389,10 +389,10 @@ def test_project_is_the_title_until_the_program_gives_a_label(base: Path, tmp_pa
         SESSION_END,
         IDLE,
         PERMISSION_REQUEST,
-        STOP._replace(agent_id="a"),
-        STOP._replace(goal_active=True),
-        PI_TURN._replace(completion_id=""),
-        PI_TURN._replace(session_id=""),
+        STOP.replace(agent_id="a"),
+        STOP.replace(goal_active=True),
+        PI_TURN.replace(completion_id=""),
+        PI_TURN.replace(session_id=""),
     ],
 )
 def test_no_label_folder_is_created_if_no_completion_is_composed(

@@ -36,7 +36,7 @@ DELIVERIES = 50
 
 
 def turn(number: int) -> bytes:
-    return line(fields(PI_TURN._replace(completion_id=str(number), assistant=f"said {number}")))
+    return line(fields(PI_TURN.replace(completion_id=str(number), assistant=f"said {number}")))
 
 
 def decisions(short_tmp_path: Path) -> list[dict[str, str]]:

@@ -189,7 +189,7 @@ class Order:
         """The source says the same again: the same completion, in whatever words."""
         if self.known:
             event = self.chance.choice(self.known)
-            self.hook(event._replace(assistant=f"{event.assistant} again {len(self.done)}"))
+            self.hook(event.replace(assistant=f"{event.assistant} again {len(self.done)}"))
 
     def fault(self) -> None:
         """The topic will fail, once or more often."""
@@ -199,14 +199,14 @@ class Order:
 
     def degraded(self) -> None:
         event = self.words(self.chance.choice([PI_TURN, STOP]))
-        self.hook(self.chance.choice([event._replace(session_id=""), event._replace(completion_id="")]))
+        self.hook(self.chance.choice([event.replace(session_id=""), event.replace(completion_id="")]))
 
     def asks(self) -> None:
-        self.hook(PERMISSION_REQUEST._replace(message=f"asked {len(self.done)}"))
+        self.hook(PERMISSION_REQUEST.replace(message=f"asked {len(self.done)}"))
 
     def silent(self) -> None:
         event = self.next_completion(known=False)
-        self.hook(self.chance.choice([SESSION_END, IDLE, event._replace(agent_id="a"), event._replace(agent_type="t")]))
+        self.hook(self.chance.choice([SESSION_END, IDLE, event.replace(agent_id="a"), event.replace(agent_type="t")]))
 
     def rehearsal(self) -> None:
         """A rehearsal claims nothing, and a claim is nothing to it."""
@@ -264,14 +264,14 @@ class Order:
     def next_completion(self, *, known: bool = True) -> NotifyEvent:
         """Return a completion that nobody has told of yet."""
         event = self.words(self.chance.choice([PI_TURN, STOP]))
-        event = event._replace(session_id=self.chance.choice("st"), completion_id=f"completion {self.number}")
+        event = event.replace(session_id=self.chance.choice("st"), completion_id=f"completion {self.number}")
         if known:
             self.known.append(event)
         return event
 
     def words(self, event: NotifyEvent) -> NotifyEvent:
         self.number += 1
-        return event._replace(assistant=f"said {self.number}")
+        return event.replace(assistant=f"said {self.number}")
 
     def hook(self, event: NotifyEvent, *, lost: bool = False, dry: bool = False) -> None:
         """Do as a hook does: ask the daemon, and deliver what it does not take."""

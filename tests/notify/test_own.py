@@ -76,7 +76,7 @@ def test_after_the_last_line_is_rolled_back_only_the_next_message_is_pushed() ->
 
 
 def test_mail_of_a_replaced_inbox_is_new() -> None:
-    book = after(after(PushQueueState()), found(1), found(2))._replace(waiting=())
+    book = after(after(PushQueueState()), found(1), found(2)).replace(waiting=())
     assert (
         engine_pushes.find_new_inbox_lines(book.mail["me"], [found(1, "else")]) is None
     )  # so all of it has to be looked at
@@ -98,13 +98,13 @@ def test_number_of_marks_stays_bounded_as_an_inbox_grows() -> None:
 
 
 def test_lock_held_too_long_is_pushed_once_until_it_has_been_free() -> None:
-    book = engine_pushes.queue_push_if_registry_lock_stuck(PushQueueState(), DEAD._replace(age_s=89), "box", NOW)
+    book = engine_pushes.queue_push_if_registry_lock_stuck(PushQueueState(), DEAD.replace(age_s=89), "box", NOW)
     assert book == PushQueueState()
     book = engine_pushes.queue_push_if_registry_lock_stuck(book, DEAD, "box", NOW)
     assert [(push.title, push.body) for push in book.waiting] == [
         ("address book locked · box", "Held by lab pid 7 start 9 for 1m: it is dead")
     ]
-    assert engine_pushes.queue_push_if_registry_lock_stuck(book, DEAD._replace(age_s=5000), "box", NOW + 4900) == book
+    assert engine_pushes.queue_push_if_registry_lock_stuck(book, DEAD.replace(age_s=5000), "box", NOW + 4900) == book
     assert engine_pushes.queue_push_if_registry_lock_stuck(book, RegistryLockState(), "box", NOW) == book
     free = engine_pushes.queue_push_if_registry_lock_stuck(book, RegistryLockState(RegistryLockPhase.FREE), "box", NOW)
     assert len(engine_pushes.queue_push_if_registry_lock_stuck(free, DEAD, "box", NOW).waiting) == 2
@@ -144,7 +144,7 @@ def test_delivered_push_is_removed_and_an_interrupted_one_is_not_resent() -> Non
     first, second = book.waiting
     assert engine_pushes.remove_push(engine_pushes.mark_push_as_sending(book, first), first).waiting == (second,)
     assert engine_pushes.drop_interrupted_pushes(engine_pushes.mark_push_as_sending(book, first)) == (
-        book._replace(waiting=(second,)),
+        book.replace(waiting=(second,)),
         1,
     )
     assert engine_pushes.drop_interrupted_pushes(book) == (book, 0)

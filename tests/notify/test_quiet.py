@@ -229,7 +229,7 @@ def test_notifyd_holds_pushes_in_quiet_hours_and_the_next_one_sends_one_digest(t
     daemon = Notifyd(topic.url)
     try:
         for number in range(3):
-            turn = PI_TURN._replace(completion_id=f"c{number}")
+            turn = PI_TURN.replace(completion_id=f"c{number}")
             assert daemon.answer(line(fields(turn))) == ACCEPTED
         assert daemon.answer(line(fields(PERMISSION_REQUEST))) == ACCEPTED
         assert topic.bodies == ["Allow it?"]
@@ -250,7 +250,7 @@ def test_notifyd_holds_pushes_in_quiet_hours_and_the_next_one_sends_one_digest(t
             "the digest is logged, which follows its sending",
         )
         settings(f'quiet_hours = "{around_now(quiet_now=True)}"\n')  # a change counts at once
-        assert daemon.answer(line(fields(PI_TURN._replace(completion_id="later")))) == ACCEPTED
+        assert daemon.answer(line(fields(PI_TURN.replace(completion_id="later")))) == ACCEPTED
         assert len(topic.requests) == 3
     finally:
         daemon.end()

@@ -56,7 +56,7 @@ def test_delivered_push_has_its_text_in_the_body_and_headers(topic: ScriptedNtfy
     assert (got.path, got.body) == ("/topic", "Fertig – 完")
     assert got.headers["title"] == "project · earth:3"
     assert (got.headers["priority"], got.headers["tags"]) == ("4", "white_check_mark,earth")
-    sender(topic).send(NOTICE._replace(urgency="blocked"))
+    sender(topic).send(NOTICE.replace(urgency="blocked"))
     assert (topic.requests[1].headers["priority"], topic.requests[1].headers["tags"]) == ("5", "question,earth")
 
 
@@ -64,9 +64,9 @@ def test_delivered_push_has_its_text_in_the_body_and_headers(topic: ScriptedNtfy
     ("event", "title", "body", "priority", "tags"),
     [
         (PI_TURN, "project · earth:3", "assistant", "4", "white_check_mark,earth"),
-        (PERMISSION_REQUEST._replace(message=""), "project · earth:3", "needs permission", "5", "question,earth"),
+        (PERMISSION_REQUEST.replace(message=""), "project · earth:3", "needs permission", "5", "question,earth"),
         (
-            PERMISSION_REQUEST._replace(message="", notification_type="agent_needs_input"),
+            PERMISSION_REQUEST.replace(message="", notification_type="agent_needs_input"),
             "project · earth",
             "needs input",
             "5",
@@ -79,7 +79,7 @@ def test_text_and_urgency_of_an_event_reach_the_topic(
 ) -> None:
     sends = sender(topic)
     over = channel(tmp_path, send=sends.send)
-    assert delivery.push_and_log_event(over, NotifyRequestFrame(event._replace(cwd="/home/user/project"), "earth:3"))
+    assert delivery.push_and_log_event(over, NotifyRequestFrame(event.replace(cwd="/home/user/project"), "earth:3"))
     (got,) = topic.requests
     assert (got.headers["title"], got.body) == (title, body)
     assert (got.headers["priority"], got.headers["tags"]) == (priority, tags)
@@ -152,7 +152,7 @@ def test_rate_limit_delays_the_next_push_and_none_is_repeated(
     clock = JumpingClock()
     sends = sender(topic, clock)
     assert sends.send(NOTICE) == PushSendResult(delivered=False, status=429)
-    assert sends.send(NOTICE._replace(body="next")).delivered
+    assert sends.send(NOTICE.replace(body="next")).delivered
     assert clock.slept == [7.0]
     assert topic.bodies == [NOTICE.body, "next"]
 
@@ -281,7 +281,7 @@ def test_log_omits_the_completion_keys_for_other_events(tmp_path: Path) -> None:
             "helper timed out",
         ),
         (
-            PI_TURN._replace(completion_id=""),
+            PI_TURN.replace(completion_id=""),
             GeneratedPushText(body="never"),
             " (enrichment skipped: completion identity unavailable)",
             "fallback",
@@ -302,7 +302,7 @@ def test_log_records_how_a_sent_completion_was_composed(
 
 def test_event_with_an_active_goal_is_logged_as_silent_without_an_id(tmp_path: Path) -> None:
     sent: list[PushNotification] = []
-    event = STOP._replace(goal_active=True, completion_id="")
+    event = STOP.replace(goal_active=True, completion_id="")
     assert delivery.push_and_log_event(channel(tmp_path, send=sent.append), NotifyRequestFrame(event, ""))
     (line,) = logged(tmp_path)
     assert "goal active" in line["reason"]

@@ -251,7 +251,7 @@ def test_server_says_why_it_can_accept_no_more() -> None:
 def test_repeated_completion_is_a_duplicate_and_does_nothing(daemon: Daemon) -> None:
     """NAK-05, NCL-03: a duplicate is neither composed nor pushed."""
     assert daemon.tell(PI_TURN) == ACCEPTED
-    assert daemon.tell(PI_TURN._replace(assistant="else")) == DUPLICATE
+    assert daemon.tell(PI_TURN.replace(assistant="else")) == DUPLICATE
     assert [notice.body for notice in daemon.sent] == ["assistant"]
     assert len((daemon.base / "notify-decisions.jsonl").read_text().splitlines()) == 1
     told = (
@@ -302,7 +302,7 @@ def test_new_daemon_starts_without_claims(short_tmp_path: Path) -> None:
 
 def test_completion_with_an_incomplete_identity_is_never_a_duplicate(daemon: Daemon) -> None:
     """NFR-22: events without an id are never duplicates of each other."""
-    for changed in (PI_TURN._replace(session_id=""), PI_TURN._replace(completion_id="")):
+    for changed in (PI_TURN.replace(session_id=""), PI_TURN.replace(completion_id="")):
         assert daemon.tell(changed) == ACCEPTED
         assert daemon.tell(changed) == ACCEPTED
     assert len(daemon.sent) == 4
@@ -315,7 +315,7 @@ def test_repeated_input_event_is_pushed_twice(daemon: Daemon) -> None:
 
 
 def test_silent_event_is_accepted_logged_once_and_not_sent(daemon: Daemon) -> None:
-    silent = (SESSION_END, IDLE, IDLE._replace(notification_type="agent_completed"), STOP._replace(agent_id="a"))
+    silent = (SESSION_END, IDLE, IDLE.replace(notification_type="agent_completed"), STOP.replace(agent_id="a"))
     assert {daemon.tell(event) for event in silent} == {ACCEPTED}
     assert not daemon.sent
     assert len((daemon.base / "notify-decisions.jsonl").read_text().splitlines()) == 4
@@ -331,7 +331,7 @@ def test_dry_run_frame_claims_and_sends_nothing(daemon: Daemon) -> None:
 
 
 def test_rejected_frame_is_neither_claimed_nor_pushed(daemon: Daemon) -> None:
-    assert daemon.tell(PI_TURN._replace(version=2)) == REJECTED
+    assert daemon.tell(PI_TURN.replace(version=2)) == REJECTED
     assert not daemon.sent
     assert daemon.tell(PI_TURN) == ACCEPTED
 
@@ -346,7 +346,7 @@ def test_stop_finishes_every_accepted_push(short_tmp_path: Path) -> None:
         peer = socket.socket(socket.AF_UNIX)
         peer.settimeout(DEADLINE_SECS)
         peer.connect(served.path)
-        peer.sendall(line(fields(PI_TURN._replace(completion_id=str(number)))))
+        peer.sendall(line(fields(PI_TURN.replace(completion_id=str(number)))))
         assert peer.recv(100) == ACCEPTED
         peers.append(peer)
     served.server.stop()
@@ -394,7 +394,7 @@ def test_two_hundred_concurrent_clients_are_each_answered_and_pushed_once(daemon
     answers: list[bytes] = []
 
     def come(number: int) -> None:
-        answers.append(daemon.tell(PI_TURN._replace(completion_id=str(number % 100))))
+        answers.append(daemon.tell(PI_TURN.replace(completion_id=str(number % 100))))
 
     threads = [Thread(target=come, args=(number,)) for number in range(200)]
     for thread in threads:
@@ -476,7 +476,7 @@ def test_hand_over_fails_without_a_socket_or_an_event(short_tmp_path: Path, daem
     clock = SystemClock()
     assert not frames.submit_to_notify_daemon(NotifyRequestFrame(PI_TURN, ""), f"{short_tmp_path}/absent", clock)
     assert not frames.submit_to_notify_daemon(NotifyRequestFrame(PI_TURN, ""), "/" + "x" * 300, clock)
-    assert not frames.submit_to_notify_daemon(NotifyRequestFrame(PI_TURN._replace(version=2), ""), daemon.path, clock)
+    assert not frames.submit_to_notify_daemon(NotifyRequestFrame(PI_TURN.replace(version=2), ""), daemon.path, clock)
     assert not daemon.logged
     assert frames.submit_to_notify_daemon(
         NotifyRequestFrame(PI_TURN, "earth:3"), daemon.path, clock, budget=DEADLINE_SECS

@@ -197,9 +197,9 @@ def test_delayed_pushes_go_once_after_a_rate_limit_and_refused_ones_are_not_rese
     topic.headers = {"Retry-After": "5"}
     clock = JumpingClock()
     sends = PushSender(PushTarget(topic.url, ""), "", clock)
-    assert sends.send(NOTICE._replace(body="refused")) == PushSendResult(delivered=False, status=429)
-    assert sends.send(NOTICE._replace(body="held")) == DELIVERED
-    assert sends.send(NOTICE._replace(body="after")) == DELIVERED
+    assert sends.send(NOTICE.replace(body="refused")) == PushSendResult(delivered=False, status=429)
+    assert sends.send(NOTICE.replace(body="held")) == DELIVERED
+    assert sends.send(NOTICE.replace(body="after")) == DELIVERED
     assert topic.bodies == ["refused", "held", "after"]
     assert clock.slept == [5.0]
 

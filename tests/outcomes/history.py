@@ -36,7 +36,7 @@ def finish_task(project, name, *, commits=False):
 
 
 def end_turn(project, name):
-    recording.record_work(str(project.tree(name)), label(name)._replace(finished_at=time.time()))
+    recording.record_work(str(project.tree(name)), label(name).replace(finished_at=time.time()))
 
 
 def read_plan(project, name, folder=None, *, key=None):

@@ -27,8 +27,8 @@ pytestmark = pytest.mark.usefixtures("forked_subprocesses")
 
 def store_task(project, name, planned_at=1.0, **fields):
     place = {"project": str(project.work), "folder": str(project.tree(name)), "short_name": name, "base": "main"}
-    task = make_task(**place, planned_at=planned_at)._replace(id=f"task:{name}{planned_at}", list_title=name)
-    return StoredTask(task, RUNNING, keys=(f"line of {name}",))._replace(**fields)
+    task = make_task(**place, planned_at=planned_at).replace(id=f"task:{name}{planned_at}", list_title=name)
+    return StoredTask(task, RUNNING, keys=(f"line of {name}",)).replace(**fields)
 
 
 def migrate_home(*finished, environ=os.environ):

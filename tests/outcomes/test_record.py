@@ -208,7 +208,7 @@ def test_each_turn_keeps_its_files_after_the_folder_is_gone(project):
     began = time.time()
     folder = finish_task(project, "a")
     project.write(folder, {"a": "better\n"})
-    recording.record_work(str(folder), label("a")._replace(finished_at=began + 200))
+    recording.record_work(str(folder), label("a").replace(finished_at=began + 200))
     shutil.rmtree(folder)
     turns = [(began, time.time()), (began + 100, began + 110), (began + 190, began + 200)]
     statuses = [RecordedTurns(os.environ).find_status(str(folder), (), *turn) for turn in turns]

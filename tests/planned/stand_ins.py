@@ -45,25 +45,25 @@ EXITED = {"phase": "ended_no_respawn", "end_reason": "it exited with 1"}
 
 def make_fleet(state=DONE, *, report=(), row=(), session=(), check=(), queue=None, **fields):
     """Return a fleet with one agent, whose turn has passed its check. The parts take changes, or None to be absent."""
-    status = StatusReport(state, "", REPORT, FINISHED)._replace(**dict(report))
+    status = StatusReport(state, "", REPORT, FINISHED).replace(**dict(report))
     terminal = RowSnapshot(ROW, ROW, ROW, FOLDER, "claude", "ready", report=status, is_agent=True, started_at=STARTED)
-    terminal = terminal._replace(**{"task_first_line": "tax", "is_woken": True} | dict(row))
+    terminal = terminal.replace(**{"task_first_line": "tax", "is_woken": True} | dict(row))
     talk = Session("claude", "s1", terminal.root, row=ROW, transcript="/logs/s1", title="Round tax", answer="Done.")
-    talk = talk._replace(turn_started=STARTED, finished=FINISHED)
+    talk = talk.replace(turn_started=STARTED, finished=FINISHED)
     return Fleet(
         host="box",
         rows={ROW: terminal},
-        sessions={} if session is None else {AGENT: talk._replace(**dict(session))},
-        checks={} if check is None else {AGENT: PASS._replace(**dict(check))},
+        sessions={} if session is None else {AGENT: talk.replace(**dict(session))},
+        checks={} if check is None else {AGENT: PASS.replace(**dict(check))},
         queues={AGENT: queue} if queue else {},
-    )._replace(**fields)
+    ).replace(**fields)
 
 
 def with_numbered_turns(fleet, after=None, now=NOW):
     """Return a fleet as an engine publishes it, whose last fleet was `after`."""
     if after:
-        fleet = fleet._replace(turns=after.turns, last_turn_number=after.last_turn_number)
-    return fleet._replace(**number_turns(fleet, now)._asdict())
+        fleet = fleet.replace(turns=after.turns, last_turn_number=after.last_turn_number)
+    return fleet.replace(**number_turns(fleet, now)._asdict())
 
 
 def make_agent(**changes):
@@ -83,7 +83,7 @@ def make_queue(text="Now the refunds", *, sending=False, **state):
 def make_task(name="tax", **fields):
     folder = FOLDER.replace("tax", name)
     task = PlannedTask(f"task:{name}", name, "/src/shop", "/src/shop", folder, name, "claude", StartCondition(IN_TURN))
-    return task._replace(**fields)
+    return task.replace(**fields)
 
 
 def git(folder, *args):
@@ -108,7 +108,7 @@ def make_repository(folder, files=None):
 
 def record_merge(home, common, **fields):
     """Make this the repository's latest merge."""
-    merge = records.MergeRecord("1", "", "the user", "merge", "wt/tax", "", "", "main", "", "")._replace(**fields)
+    merge = records.MergeRecord("1", "", "the user", "merge", "wt/tax", "", "", "main", "", "").replace(**fields)
     os.makedirs(records.locking.get_merge_state_folder(str(common)), exist_ok=True)
     records.add_merge_records(home, str(common), [merge])
 
@@ -206,7 +206,7 @@ class TaskScene:
 
     def show(self, **changes):
         before = self.core.fleet
-        fleet = make_fleet(**changes)._replace(planned_tasks=before.planned_tasks, started_tasks=before.started_tasks)
+        fleet = make_fleet(**changes).replace(planned_tasks=before.planned_tasks, started_tasks=before.started_tasks)
         self.core.fleet = with_numbered_turns(fleet, before, self.clock.now())
 
     async def plan(self, *tasks, **options):

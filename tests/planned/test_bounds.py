@@ -56,8 +56,8 @@ def test_starting_task_has_one_line():
     fleet = Fleet("/comm", "box", planned_tasks={task.id: task})
     assert [line.id for line in get_roster(fleet).listed] == [task.id]
     row = RowSnapshot("ws-a", "a", "a", "/wt", "claude", "starting", task_first_line="a")
-    assert [line.row for line in get_roster(fleet._replace(rows={row.id: row})).listed] == [row]
-    assert [line.id for line in get_roster(fleet._replace(rows={})).listed] == [task.id]
+    assert [line.row for line in get_roster(fleet.replace(rows={row.id: row})).listed] == [row]
+    assert [line.id for line in get_roster(fleet.replace(rows={})).listed] == [task.id]
 
 
 @pytest.mark.parametrize(("folder", "listed"), [("/wt", ["row:ws-a"]), ("/shop", ["row:ws-a", "task:1"])])

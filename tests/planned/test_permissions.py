@@ -20,11 +20,11 @@ def make_fleet(*commands, finished=0.0, **last):
         PendingAgentRequest(name, name, "hook", NOW - 60, "permission", command, (command,), (), command=command)
         for name, command in zip(names, commands, strict=True)
     ]
-    requests[-1] = requests[-1]._replace(**last)
-    over = fleet.checks["row:shop-wt-over"]._replace(turn_ended_at=finished)
-    checks = dict.fromkeys(fleet.checks, over._replace(state=CheckState.AFTER_TURN, turn_ended_at=0.0))
-    rows = {key: row._replace(report=row.report._replace(state="")) for key, row in fleet.rows.items()}
-    return fleet._replace(
+    requests[-1] = requests[-1].replace(**last)
+    over = fleet.checks["row:shop-wt-over"].replace(turn_ended_at=finished)
+    checks = dict.fromkeys(fleet.checks, over.replace(state=CheckState.AFTER_TURN, turn_ended_at=0.0))
+    rows = {key: row.replace(report=row.report.replace(state="")) for key, row in fleet.rows.items()}
+    return fleet.replace(
         requests={one.id: one for one in requests}, checks=checks | {"row:shop-wt-over": over}, rows=rows
     )
 
@@ -42,12 +42,12 @@ def test_request_is_allowed_with_others_only_for_the_same_command_and_project(ca
     fleet = make_fleet(*["make db" * (case != "no command")] * 2)
     first, second = fleet.requests.values()
     changes = {
-        "two requests": {"requests": {**fleet.requests, "t2": second._replace(id="t2", command="rm -r db")}},
-        "question": {"requests": {"t0": first, "t1": second._replace(kind="question")}},
+        "two requests": {"requests": {**fleet.requests, "t2": second.replace(id="t2", command="rm -r db")}},
+        "question": {"requests": {"t0": first, "t1": second.replace(kind="question")}},
         "allowed": {"allowed_request_ids": ("t1",)},
-        "no project": {"checks": {key: check._replace(repository="") for key, check in fleet.checks.items()}},
+        "no project": {"checks": {key: check.replace(repository="") for key, check in fleet.checks.items()}},
     }
-    fleet = fleet._replace(**changes.get(case, {}))
+    fleet = fleet.replace(**changes.get(case, {}))
     asked = permissions.list_identical_requests(fleet, get_roster(fleet).find_in_terminal("shop-wt-t0"))
     assert second.id not in [request.id for _, request in asked]
 
@@ -59,5 +59,5 @@ def test_command_that_the_confirmation_cannot_show_whole_is_answered_alone(comma
 
 
 def test_allowed_request_no_longer_needs_the_user():
-    fleet = make_fleet("make db", "make db")._replace(allowed_request_ids=("t0",))
+    fleet = make_fleet("make db", "make db").replace(allowed_request_ids=("t0",))
     assert {need.agent.row.id for need in collect_attention_items(fleet, NOW)} == {"shop-wt-t1", "shop-wt-over"}

@@ -221,7 +221,7 @@ UNREADABLE = RegistryReadResult(RegistryReadStatus.UNREADABLE)
         ({"stops": None}, ""),
         ({"task": {"folder": "/src/shop"}}, "not checked"),
         ({"project": {"is_setup_approved": False}}, "set-up command is not approved"),
-        ({"project": {"proposed": RECIPE._replace(setup="npm ci")}}, "will lack"),
+        ({"project": {"proposed": RECIPE.replace(setup="npm ci")}}, "will lack"),
         ({"project": {"is_check_approved": False}}, "check is not approved"),
         ({"project": {"is_teardown_approved": False}}, "every check is refused"),
         ({"project": {"current": ProjectRecipe()}}, "has no check"),
@@ -242,7 +242,7 @@ def test_plan_names_what_would_stop_the_night(engine, monkeypatch, changes, prob
         load_sandbox=lambda: None,
         lacks_login=lambda *_: True,  # only a server's copy is warned of that
     )
-    asked = ProjectQuestion("", RECIPE, RECIPE)._replace(**changes.get("project", {}))
+    asked = ProjectQuestion("", RECIPE, RECIPE).replace(**changes.get("project", {}))
     status = SimpleNamespace(**{"state": None, "enabled": True} | changes.get("service", {}))
     monkeypatch.setattr(obstacles, "get_adapter", lambda _: adapter)
     monkeypatch.setattr(obstacles.question, "read_question", lambda *_, **__: asked)

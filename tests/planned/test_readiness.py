@@ -64,8 +64,8 @@ def test_agent_takes_a_place_only_while_it_works_or_is_about_to(changes, takes_a
 
 
 def test_remote_agent_or_the_user_takes_no_slot():
-    assert not readiness.takes_a_place(make_fleet(), make_agent(state=WORKING)._replace(is_local=False), NOW)
-    assert not readiness.takes_a_place(make_fleet(), make_agent(queue=make_queue())._replace(is_user=True), NOW)
+    assert not readiness.takes_a_place(make_fleet(), make_agent(state=WORKING).replace(is_local=False), NOW)
+    assert not readiness.takes_a_place(make_fleet(), make_agent(queue=make_queue()).replace(is_user=True), NOW)
 
 
 @pytest.mark.parametrize(

@@ -50,8 +50,8 @@ def make_scene(activity):
 
 def make_fleet(activity, session=(), **row):
     fleet = make_scene(activity).fleet
-    sessions = {AGENT: fleet.sessions[AGENT]._replace(**dict(session))}
-    return fleet._replace(sessions=sessions, rows={ROW: fleet.rows[ROW]._replace(**row)})
+    sessions = {AGENT: fleet.sessions[AGENT].replace(**dict(session))}
+    return fleet.replace(sessions=sessions, rows={ROW: fleet.rows[ROW].replace(**row)})
 
 
 @pytest.fixture
@@ -110,7 +110,7 @@ async def test_tasks_start_in_order_and_not_before_their_time_if_slots_are_few(e
 
 
 async def test_task_waits_for_the_reset_if_its_account_is_at_its_limit(engine):
-    usage = make_fleet("+ Done").sessions[AGENT].usage._replace(windows=(RateLimitWindow(300, 100, NOW + 3600, NOW),))
+    usage = make_fleet("+ Done").sessions[AGENT].usage.replace(windows=(RateLimitWindow(300, 100, NOW + 3600, NOW),))
     other_account = StoredTask(make_task("b", planned_at=1), login="/accounts/work")
     await engine.store(make_fleet("+ Done", {"usage": usage}), StoredTask(make_task("a")), other_account)
     (_, note), _ = await engine.schedule()
@@ -158,7 +158,7 @@ async def test_only_the_user_starts_a_task_if_the_disk_is_nearly_full(engine, mo
 )
 async def test_task_cut_off_by_a_reboot_is_resumed_unless_it_was_stopped(engine, row, restarts, is_resumed):
     cut_off = {"phase": "ended_no_respawn", "end_reason": "the machine restarted", "interrupted_at": NOW - 300}
-    fleet = make_fleet("* Working", **cut_off | row)._replace(sessions={})
+    fleet = make_fleet("* Working", **cut_off | row).replace(sessions={})
     later = StoredTask(make_task("later", StartCondition(AT, NOW + 3600)))  # without a task, no round would follow
     await engine.store(fleet, StoredTask(make_task("tax"), RUNNING, row=ROW, restarts=restarts), later)
     await engine.schedule(rounds=2)
@@ -190,7 +190,7 @@ async def test_follower_waits_while_its_predecessor_is_only_starting_or_awaits_p
 
 async def test_no_agent_starts_in_a_folder_that_already_exists(engine, tmp_path, monkeypatch):
     monkeypatch.setattr(TerminalServices, "require_rows", lambda _: SimpleNamespace(list_rows=list))
-    start = scheduler.TaskStart(engine.core, StoredTask(make_task("a")._replace(folder=str(tmp_path))))
+    start = scheduler.TaskStart(engine.core, StoredTask(make_task("a").replace(folder=str(tmp_path))))
     with pytest.raises(RefusedError, match="is in use"):
         await start._start()
 
@@ -242,7 +242,7 @@ def test_others_wait_only_until_one_task_of_their_list_has_started(stages, must_
 
 def test_others_wait_while_the_first_agent_has_yet_to_take_its_task():
     first = StoredTask(make_task("tax"), RUNNING, row=ROW)
-    fleet = make_fleet("* Working")._replace(
+    fleet = make_fleet("* Working").replace(
         started_tasks={AGENT: StartedTask("task:tax", prompt_id="p1")},
         queues={AGENT: PromptQueue((QueuedPrompt("p1", "Round tax"),))},
     )

@@ -57,7 +57,7 @@ UNTRUSTED = replace(PLAN, warnings=(PlanWarning(TRUST.topic, "It will ask"),))
 
 def make_scene(activity="! Done"):
     scene = Night([("tax", "Round tax", activity, "")])
-    scene.show(scene.fleet._replace(planned_tasks={task.id: task for task in (FIRST, SECOND)}))
+    scene.show(scene.fleet.replace(planned_tasks={task.id: task for task in (FIRST, SECOND)}))
     scene.answers |= {PlanTasks: PLAN, CreateRow: StartRowResult(True, "", "shop-wt-tax")}
     return scene
 
@@ -104,7 +104,7 @@ async def test_review_is_requested_or_stopped_only_when_confirmed(is_running, ag
     scene = screen.scene
     state = screen.machine_state
     scene.answers[ListFolders] = replace(FolderSuggestions(), agents=agents)
-    scene.show(scene.fleet._replace(reviews={find_folder("tax"): AgentReview(state=RUNNING * is_running)}))
+    scene.show(scene.fleet.replace(reviews={find_folder("tax"): AgentReview(state=RUNNING * is_running)}))
     await request_or_cancel_review(screen, state, state.find_agent_list_entry(AGENT))
     assert [type(one) for one in scene.commands if not isinstance(one, ListFolders)] == commands
 
@@ -224,7 +224,7 @@ async def test_edit_is_a_draft_until_the_engine_has_stored_it():
     drafts = []
     scene.answers[ChangeTask] = refuse
     async with open_scene(scene, (60, 20)) as opened:
-        await opened.app.push_screen(dialog := EditTaskDialog(opened.app.machine_state, SECOND._replace(text="b\x1b")))
+        await opened.app.push_screen(dialog := EditTaskDialog(opened.app.machine_state, SECOND.replace(text="b\x1b")))
         dialog._box.field.insert("!", dialog._box.field.document.end)
         assert (await save("after shop/a"), drafts, dialog.is_open) == ([None], ["b␛!"], True)
         assert (await save("soon"), "Not saved" in opened.screen_text()) == ([None], True)
@@ -241,7 +241,7 @@ async def test_edit_is_a_draft_until_the_engine_has_stored_it():
 
 async def test_failure_goes_to_its_agent_only_while_it_is_current_and_no_try_is_on_its_way():
     def show(**changes):
-        scene.show(scene.fleet._replace(checks={AGENT: check._replace(**changes)}))
+        scene.show(scene.fleet.replace(checks={AGENT: check.replace(**changes)}))
         dialog.refresh_from_agent_snapshot()
 
     scene = make_scene()

@@ -30,9 +30,9 @@ FOLDER = find_folder("tax")
 def open_window(activity, check=(), git=()):
     scene = Night([("tax", "Round tax", activity, "")])
     fleet = scene.fleet
-    checks = {AGENT: fleet.checks[AGENT]._replace(**dict(check))}
-    statuses = {FOLDER: fleet.git[FOLDER]._replace(**dict(git))}
-    scene.show(fleet._replace(checks=checks, git=statuses))
+    checks = {AGENT: fleet.checks[AGENT].replace(**dict(check))}
+    statuses = {FOLDER: fleet.git[FOLDER].replace(**dict(git))}
+    scene.show(fleet.replace(checks=checks, git=statuses))
     state = DashboardState(scene).local
     return state, state.find_agent_list_entry(AGENT)
 
@@ -91,7 +91,7 @@ def test_git_status_is_not_shown_for_an_agent_elsewhere_nor_its_conflicts_during
     (_, done) = open_window("+ Done")
     (state, working) = open_window("* Working", git=conflicts)
     assert [len(status_text.format_conflict_warning(state.fleet, line)) for line in (done, working)] == [1, 0]
-    assert status_text.find_git_status(state.fleet, done._replace(agent=done.agent._replace(is_local=False))) is None
+    assert status_text.find_git_status(state.fleet, done.replace(agent=done.agent.replace(is_local=False))) is None
 
 
 def test_answer_to_a_peers_message_is_not_shown_as_the_answer_to_the_task():
@@ -114,6 +114,6 @@ async def test_first_words_of_a_very_long_turn_are_not_shown_as_its_answer():
 @pytest.mark.parametrize(("night_ended", "pause_began"), [(NOW, NOW - 33000), (NOW - 4000, NOW - 3000)])
 def test_summary_keeps_the_night_beside_an_overlapping_or_empty_pause(night_ended, pause_began):
     state, _ = open_window("! Done")
-    state.client.show(state.fleet._replace(absence=(night := Absence(NOW - 34500, night_ended))))
+    state.client.show(state.fleet.replace(absence=(night := Absence(NOW - 34500, night_ended))))
     state.dashboard.pauses.note_input(pause_began)
     assert summary.find_absence(state) == night

@@ -95,10 +95,10 @@ def test_only_files_that_changed_during_the_turn_are_named(tmp_path, write_tree)
 def finish(answer="Done.", parts=(), **doubts):
     fleet = Night([("tax", "Round tax", "+ Done", "")]).fleet
     (key, session), (row,) = *fleet.sessions.items(), fleet.rows.values()
-    row = row._replace(report=row.report._replace(parts=parts))
-    fleet = fleet._replace(sessions={key: session._replace(answer_end=quote_ending(answer))}, rows={row.id: row})
+    row = row.replace(report=row.report.replace(parts=parts))
+    fleet = fleet.replace(sessions={key: session.replace(answer_end=quote_ending(answer))}, rows={row.id: row})
     end = read_turn_end(get_roster(fleet).find(key), TurnEnd())
-    fleet = fleet._replace(checks={key: fleet.checks[key]._replace(turn_end=end, doubts=WorkDoubts(**doubts))})
+    fleet = fleet.replace(checks={key: fleet.checks[key].replace(turn_end=end, doubts=WorkDoubts(**doubts))})
     return fleet, get_roster(fleet).find(key)
 
 
@@ -146,6 +146,6 @@ def test_task_that_already_asked_when_the_user_left_is_in_the_summary():
     fleet = Night([("tax", "Round tax", "+ Done", "")]).fleet
     (key,) = fleet.sessions
     (row,) = fleet.rows.values()
-    row = row._replace(report=row.report._replace(state=BLOCKED, since=fleet.absence.since - 60))
-    fleet = fleet._replace(rows={row.id: row}, checks={key: fleet.checks[key].without_result(CheckState.AFTER_TURN)})
+    row = row.replace(report=row.report.replace(state=BLOCKED, since=fleet.absence.since - 60))
+    fleet = fleet.replace(rows={row.id: row}, checks={key: fleet.checks[key].without_result(CheckState.AFTER_TURN)})
     assert morning.format_counts(morning.list_results(fleet, fleet.absence, NOW)) == ["1 asks"]

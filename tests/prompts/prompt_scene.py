@@ -105,12 +105,12 @@ class PromptScene:
         """Have the agent report a state, which began `age` seconds ago. `fields` are those of its `RowSnapshot`."""
         report = StatusReport(state, says, REPORT, self.clock.now() - age, kind, parts=parts)
         row = RowSnapshot("api", "api", "api", "/", "claude", "ready", report=report, is_agent=True)
-        row = row._replace(**{"is_woken": fields.get("agent", "claude") == "claude"} | fields)
+        row = row.replace(**{"is_woken": fields.get("agent", "claude") == "claude"} | fields)
         self.core.update_fleet(rows={"api": row}, sessions={API: session} if session else {})
 
     def show_limit(self, resets_in, *, age=60, continues_at_reset=False, **fields):
         usage = SessionUsage(refused_until=self.clock.now() + resets_in, continues_at_reset=continues_at_reset)
-        self.show(ERROR, "You've hit your limit", age=age, session=SESSION._replace(usage=usage), **fields)
+        self.show(ERROR, "You've hit your limit", age=age, session=SESSION.replace(usage=usage), **fields)
 
     def show_outside(self, session):
         """Replace the agent with one that runs in the user's own terminal, and return it."""
@@ -145,7 +145,7 @@ class PromptScene:
 
 
 def make_prompt(name="next", **fields):
-    return StoredPrompt(name, name, EPOCH)._replace(**fields)
+    return StoredPrompt(name, name, EPOCH).replace(**fields)
 
 
 @pytest.fixture

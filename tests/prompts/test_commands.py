@@ -140,7 +140,7 @@ def test_wait_refuses_an_invalid_subject(run):
 
 
 def test_wait_succeeds_only_when_the_work_is_known_to_be_done(run, monkeypatch):
-    home = get_current_comm_home()._replace(clock=JumpingClock())
+    home = get_current_comm_home().replace(clock=JumpingClock())
 
     def wait_for(waiter=None, **options):
         return (waiter or wait.AgentWaiter(home, "h", None, "")).wait_and_report(0, as_json=False, **options)
@@ -166,7 +166,7 @@ def test_wait_succeeds_only_when_the_work_is_known_to_be_done(run, monkeypatch):
 
 @pytest.mark.usefixtures("run")
 def test_wait_for_a_reply_keeps_the_asker_online_and_tells_no_answer_from_an_answer(monkeypatch):
-    home = get_current_comm_home()._replace(clock=JumpingClock())
+    home = get_current_comm_home().replace(clock=JumpingClock())
     question = questions.AgentToAgentQuestion("0123abcd", "h", "far", "", ())
     monkeypatch.setattr(registry, "update_last_seen", touch := Mock())
     assert wait.AgentWaiter(home, "far", question, "h").wait_and_report(0.1, as_json=False) == 124

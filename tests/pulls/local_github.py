@@ -331,7 +331,7 @@ def let_a_minute_pass():
     """Move the time of the last poll back, so that the next one is due."""
     with PullRequestCache(get_current_comm_home(), os.environ).edit_under_lock() as contents:
         for key, cached in contents.repositories.items():
-            contents.repositories[key] = cached._replace(polled_at=cached.polled_at - 61)
+            contents.repositories[key] = cached.replace(polled_at=cached.polled_at - 61)
 
 
 @pytest.fixture

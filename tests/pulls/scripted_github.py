@@ -22,9 +22,9 @@ PROJECT = GitHubRepository("github.com", "team", "shop")
 CHECKOUT = Checkout("/none/a", "/none/a.git", "/none/.git", "wt/a", "c2", "main", ())
 PULL = PullRequest(7, branch="wt/a", head="c2", base="main")
 PUSH = PushPlan("origin", "url", "wt/a", "c2", "c1", (CommitSummary("c2", "New"),), (), (), may_replace=False)
-FORCED = PUSH._replace(replaced=(CommitSummary("c1", "Old"),), may_replace=True)
+FORCED = PUSH.replace(replaced=(CommitSummary("c1", "Old"),), may_replace=True)
 UPDATE = PullRequestPlan("/none/a", CHECKOUT, "", PullRequestStep.UPDATE, PULL, "main", PROJECT, push=PUSH)
-MERGE = UPDATE._replace(step=PullRequestStep.MERGE, merge_methods=("squash",))
+MERGE = UPDATE.replace(step=PullRequestStep.MERGE, merge_methods=("squash",))
 BOB = {"login": "bob"}
 
 

@@ -108,7 +108,7 @@ async def test_step_runs_once_after_the_whole_plan_was_shown_and_a_failure_keeps
         await opened.until(lambda: not dialog.explain_why_action_unavailable("confirm"))
         assert dialog.query_one("#pull-title").value == "Mine"
         await assert_unread(opened, dialog.query_one(MustReadTextView))
-        scene.show(scene.fleet._replace(registry_entries={}, rows={}))
+        scene.show(scene.fleet.replace(registry_entries={}, rows={}))
         await opened.until(lambda: opened.app.machine_state.find_agent_list_entry("shop-box") is None)
         dialog.action_confirm()
         await opened.until(lambda: jobs.AGENT_GONE in opened.screen_text())

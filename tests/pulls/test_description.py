@@ -60,5 +60,5 @@ def test_body_is_the_answer_that_the_task_kept_and_not_its_later_reply_to_mail(t
     log.write_text("".join(json.dumps(record) + "\n" for record in records))
     session = Session("claude", "id", transcript=str(log))
     assert description.read_session_title_and_last_answer(session).last_answer == "Noted, thanks."
-    kept = session._replace(answer="Added coupons.")
+    kept = session.replace(answer="Added coupons.")
     assert description.read_session_title_and_last_answer(kept).last_answer == "Added **coupons**."

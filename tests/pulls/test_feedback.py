@@ -48,7 +48,7 @@ def test_feedback_is_new_until_handled_and_later_feedback_is_new_again(tracker, 
     hub.nodes = [node(comments=comments("a", "b"))]
     pull = tracker.refresh_now("/", CHECKOUT).pull
     assert (pull.new_feedback, pull.feedback_at) == (("comment:1",), hub.home.clock.now())
-    assert pull._replace(state=CLOSED).new_feedback == ()
+    assert pull.replace(state=CLOSED).new_feedback == ()
     assert feedback.build_feedback_prompt(tracker, "/", CHECKOUT).feedback_ids == ("comment:1",)
 
 

@@ -92,7 +92,7 @@ def test_clean_up_is_planned_only_if_the_base_holds_the_work(hub, monkeypatch, u
     removal = local_plan(commit_subjects=unmerged, commits=local_plan(reverted=reverted))
     monkeypatch.setattr(plans, "_plan_local_merge", lambda *_, **__: removal)
     monkeypatch.setattr(git, "run", lambda _, command, *__, **___: commands.append(command))
-    merged = UPDATE._replace(pull=PULL._replace(state=MERGED, merge_commit="c9"), project_remote="origin")
+    merged = UPDATE.replace(pull=PULL.replace(state=MERGED, merge_commit="c9"), project_remote="origin")
     commands = []
     plan = plans.plan_clean_up_after_merge(hub.home, merged, ())
     assert commands == ["fetch", "update-ref"]
@@ -112,7 +112,7 @@ def test_plan_pushes_another_name_if_an_earlier_task_had_the_same_one(hub, work)
         ({}, None, Step.MERGE, ""),
         ({}, PUSH, Step.UPDATE, ""),
         ({}, FORCED, Step.FORCE_UPDATE, ""),
-        ({}, FORCED._replace(may_replace=False), Step.FORCE_UPDATE, "the push is not forced"),
+        ({}, FORCED.replace(may_replace=False), Step.FORCE_UPDATE, "the push is not forced"),
         ({"by_someone_else": True}, FORCED, Step.FORCE_UPDATE, "the push is not forced"),
         ({"queued": True}, PUSH, Step.MERGE, "merge queue"),
         ({"head": "c1"}, None, Step.MERGE, "not registered the last push"),
@@ -125,10 +125,10 @@ def test_plan_pushes_another_name_if_an_earlier_task_had_the_same_one(hub, work)
 )
 def test_next_step_of_an_open_pull_request(monkeypatch, pull, pushing, step, blocker):
     monkeypatch.setattr(push, "list_commits_in_range", lambda *_: pushing.new_commits if pushing else ())
-    pull = PULL._replace(**pull)
-    pushing_or_pushed = pushing or PUSH._replace(remote_tip="c2")
+    pull = PULL.replace(**pull)
+    pushing_or_pushed = pushing or PUSH.replace(remote_tip="c2")
     plan = plans._plan_for_open_pull_request(
-        UPDATE._replace(pull=pull), pull, pushing_or_pushed, "", allows_auto_merge=False
+        UPDATE.replace(pull=pull), pull, pushing_or_pushed, "", allows_auto_merge=False
     )
     assert (plan.step, bool(plan.blocker)) == (step, bool(blocker))
     assert blocker in plan.blocker
@@ -183,11 +183,11 @@ def test_pull_request_belongs_to_a_branch_only_if_they_share_a_commit(work):
     base, first = work.sh("git rev-parse main HEAD; save b 1; git branch -qu main").split()
     checkout = work.checkout("shop")
     assert matching.list_possible_remote_branch_names(checkout) == ["wt/a"]
-    assert matching.find_pull_request(checkout, [PULL._replace(head=first)])
-    others = [PULL._replace(head=base), PULL._replace(head=first, branch="b"), PULL._replace(head="", state=MERGED)]
+    assert matching.find_pull_request(checkout, [PULL.replace(head=first)])
+    others = [PULL.replace(head=base), PULL.replace(head=first, branch="b"), PULL.replace(head="", state=MERGED)]
     assert matching.find_pull_request(checkout, others) is None
-    empty = checkout._replace(head=base)
-    assert matching.find_pull_request(empty, [PULL._replace(head=base, branch="b")]) is None
+    empty = checkout.replace(head=base)
+    assert matching.find_pull_request(empty, [PULL.replace(head=base, branch="b")]) is None
 
 
 def remote(name, owner, *urls):

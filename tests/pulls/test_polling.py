@@ -38,7 +38,7 @@ async def test_pull_request_is_looked_up_again_when_an_answer_mentions_one(shop,
         await asyncio.sleep(0.5)  # nothing marks the end of the first lookup
         github.open_pull("wt/a")
         let_a_minute_pass()
-        session = session._replace(answer="I opened a pull request.", finished=2.0)
+        session = session.replace(answer="I opened a pull request.", finished=2.0)
         await opened.until(lambda: any(status.pull for status in opened.fleet.pull_requests.values()))
 
 

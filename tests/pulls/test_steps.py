@@ -30,11 +30,11 @@ from tests.pulls.scripted_github import FORCED, MERGE, PULL, PUSH, UPDATE, hub, 
 __all__ = ["hub"]
 pytestmark = pytest.mark.guard
 
-OPEN = UPDATE._replace(step=Step.OPEN, pull=None, text=PullRequestText("Title"))
-FORCE = UPDATE._replace(step=Step.FORCE_UPDATE, push=FORCED)
-CHECKED = UPDATE._replace(checking=local_plan())
-CLEAN_UP = UPDATE._replace(step=Step.CLEAN_UP, removal=local_plan())
-MERGE_AND_CLEAN = MERGE._replace(removal=local_plan())
+OPEN = UPDATE.replace(step=Step.OPEN, pull=None, text=PullRequestText("Title"))
+FORCE = UPDATE.replace(step=Step.FORCE_UPDATE, push=FORCED)
+CHECKED = UPDATE.replace(checking=local_plan())
+CLEAN_UP = UPDATE.replace(step=Step.CLEAN_UP, removal=local_plan())
+MERGE_AND_CLEAN = MERGE.replace(removal=local_plan())
 
 
 @pytest.fixture
@@ -57,7 +57,7 @@ def world(hub, monkeypatch):
     monkeypatch.setattr(remove_worktree, "save_commit_as_backup_ref", record("save"))
     monkeypatch.setattr(cleanup, "remove_merged_worktree", record("remove"))
     monkeypatch.setattr(PullRequestTracker, "refresh_now", lambda *_: PullRequestStatus(state.after))
-    monkeypatch.setattr(steps, "plan_clean_up_after_merge", lambda *_: CLEAN_UP._replace(blocker=state.blocker_after))
+    monkeypatch.setattr(steps, "plan_clean_up_after_merge", lambda *_: CLEAN_UP.replace(blocker=state.blocker_after))
     state.context = MergeContext(
         hub.home, tuple, print, print, is_cancelled=lambda: state.cancelled, log=lambda *_: None
     )
@@ -73,11 +73,11 @@ def world(hub, monkeypatch):
 @pytest.mark.parametrize(
     ("plan", "options", "reason"),
     [
-        (UPDATE._replace(blocker="Blocked"), {}, "Blocked"),
+        (UPDATE.replace(blocker="Blocked"), {}, "Blocked"),
         (FORCE, {}, "--force-with-lease"),
         (OPEN, {"title": " "}, "needs a title"),
         (OPEN, {"title": "a", "body": "x" * 70_000}, "at most"),
-        (MERGE._replace(pull=None), {}, "has no pull request"),
+        (MERGE.replace(pull=None), {}, "has no pull request"),
         (MERGE, {"method": "rebase"}, "only these methods"),
     ],
 )
@@ -90,14 +90,14 @@ def test_blocked_or_unconfirmed_step_does_nothing(world, hub, plan, options, rea
 @pytest.mark.parametrize(
     ("shown", "now"),
     [
-        (UPDATE, UPDATE._replace(blocker="Blocked")),
-        (UPDATE, UPDATE._replace(push=PUSH._replace(url="elsewhere"))),
-        (UPDATE, UPDATE._replace(checkout=UPDATE.checkout._replace(head="c3"))),
-        (UPDATE, UPDATE._replace(base="v2")),
-        (CHECKED, CHECKED._replace(checking=local_plan(settings=ProjectSettings(check="other")))),
-        (MERGE, MERGE._replace(pull=PULL._replace(failed=("lint",)))),
-        (MERGE, MERGE._replace(pull=PULL._replace(head="c3"))),
-        (CLEAN_UP, CLEAN_UP._replace(removal=local_plan(rows=[SimpleNamespace(row="new")]))),
+        (UPDATE, UPDATE.replace(blocker="Blocked")),
+        (UPDATE, UPDATE.replace(push=PUSH.replace(url="elsewhere"))),
+        (UPDATE, UPDATE.replace(checkout=UPDATE.checkout.replace(head="c3"))),
+        (UPDATE, UPDATE.replace(base="v2")),
+        (CHECKED, CHECKED.replace(checking=local_plan(settings=ProjectSettings(check="other")))),
+        (MERGE, MERGE.replace(pull=PULL.replace(failed=("lint",)))),
+        (MERGE, MERGE.replace(pull=PULL.replace(head="c3"))),
+        (CLEAN_UP, CLEAN_UP.replace(removal=local_plan(rows=[SimpleNamespace(row="new")]))),
     ],
 )
 def test_step_does_nothing_if_the_plan_has_changed(world, hub, shown, now):
@@ -112,7 +112,7 @@ def test_push_comes_after_a_passed_check_and_not_after_a_cancellation(world, hub
     world.cancelled = True
     assert world.execute(UPDATE).message == "Cancelled. Nothing was changed"
     world.cancelled = False
-    assert world.execute(CHECKED._replace(pull=PULL._replace(head="c1", passed=3, review="approved"))).ok
+    assert world.execute(CHECKED.replace(pull=PULL.replace(head="c1", passed=3, review="approved"))).ok
     assert world.done == ["check", "push"]
     assert PullRequestCache(hub.home, os.environ).read().repositories[UPDATE.checkout.common].pulls == (PULL,)
 
@@ -128,9 +128,9 @@ def test_step_fails_if_git_or_github_refuses(world, hub):
 
 
 def test_worktree_goes_after_a_merge_only_if_nothing_speaks_against_it(world):
-    world.after = PULL._replace(state=MERGED)
+    world.after = PULL.replace(state=MERGED)
     assert world.execute(MERGE_AND_CLEAN, clean=False).ok
-    kept = MERGE._replace(removal=local_plan(keep_reason="it is in use"))
+    kept = MERGE.replace(removal=local_plan(keep_reason="it is in use"))
     assert world.execute(kept, MERGE_AND_CLEAN).message.endswith("Its folder stays: it is in use")
     world.blocker_after = "not pulled"
     assert world.execute(MERGE_AND_CLEAN).message.endswith("Its folder stays: not pulled")
@@ -141,25 +141,23 @@ def test_worktree_goes_after_a_merge_only_if_nothing_speaks_against_it(world):
 
 
 def test_plan_shows_what_runs_what_is_replaced_and_what_is_left_out():
-    plan = OPEN._replace(push=FORCED._replace(url="https://me:token@host/a"), checking=local_plan())
-    details = dict(
-        wording.list_pull_request_plan_details(plan._replace(uncommitted=worktrees.UncommittedFileCounts(1)))
-    )
+    plan = OPEN.replace(push=FORCED.replace(url="https://me:token@host/a"), checking=local_plan())
+    details = dict(wording.list_pull_request_plan_details(plan.replace(uncommitted=worktrees.UncommittedFileCounts(1))))
     assert {"Check", "Publishes", "Replaces", "Left out"} <= details.keys()
     assert "token" not in details["Pushes"]
     assert wording.format_pull_request_button_label(plan) == "Force push and open"
-    kept = dict(wording.list_pull_request_plan_details(MERGE._replace(removal=local_plan(keep_reason="in use"))))
+    kept = dict(wording.list_pull_request_plan_details(MERGE.replace(removal=local_plan(keep_reason="in use"))))
     assert ("Removes" in kept, kept["Why kept"]) == (False, "in use")
 
 
 def test_preview_is_harmless_and_complete_or_refused():
     commit = push.CommitSummary("c2", "a\x1bb")
-    preview = worker.build_pull_request_preview(OPEN._replace(push=PUSH._replace(new_commits=(commit,)), blocker="No"))
+    preview = worker.build_pull_request_preview(OPEN.replace(push=PUSH.replace(new_commits=(commit,)), blocker="No"))
     assert all(text.isprintable() for _, text in preview.details)
     assert not preview.opens
-    assert not worker.build_pull_request_preview(MERGE._replace(blocker="No")).merge_methods
+    assert not worker.build_pull_request_preview(MERGE.replace(blocker="No")).merge_methods
     with pytest.raises(RefusedError, match="too many commits"):
-        worker.build_pull_request_preview(OPEN._replace(push=PUSH._replace(new_commits=(commit,) * MAX_PLAN_LINES)))
+        worker.build_pull_request_preview(OPEN.replace(push=PUSH.replace(new_commits=(commit,) * MAX_PLAN_LINES)))
 
 
 def test_worker_pushes_nothing_unless_the_plan_is_the_confirmed_one(world, hub):
@@ -193,7 +191,7 @@ def run_command(world, plan, *words):
         (UPDATE, ["--pr"], True, "Cancelled"),
         (FORCE, ["--pr", "--yes"], True, "1"),
         (MERGE, ["--pr"], False, "0"),
-        (UPDATE._replace(blocker="No", fix_prompt="Fix it"), ["--pr"], False, "1"),
+        (UPDATE.replace(blocker="No", fix_prompt="Fix it"), ["--pr"], False, "1"),
     ],
 )
 def test_command_does_nothing_that_was_not_asked_for(world, hub, monkeypatch, plan, words, has_terminal, outcome):
@@ -204,16 +202,16 @@ def test_command_does_nothing_that_was_not_asked_for(world, hub, monkeypatch, pl
 
 def test_command_prints_the_plan_and_the_servers_refusal_harmlessly(world, capfd):
     world.fails = {"push": push.PushRefusedError(["a\rb", "refused"])}
-    plan = UPDATE._replace(push=PUSH._replace(new_commits=(push.CommitSummary("c2", "Subject\rhidden"),)))
+    plan = UPDATE.replace(push=PUSH.replace(new_commits=(push.CommitSummary("c2", "Subject\rhidden"),)))
     assert run_command(world, plan, "--pr", "--yes") == 1
     out, err = capfd.readouterr()
     assert "Subject" in out
     assert "\r" not in out + err
 
 
-@pytest.mark.parametrize("plan", [UPDATE, MERGE._replace(blocker="a\rb")])
+@pytest.mark.parametrize("plan", [UPDATE, MERGE.replace(blocker="a\rb")])
 def test_command_prints_what_github_says_harmlessly(world, capfd, plan):
-    assert run_command(world, plan._replace(pull=PULL._replace(url="a\rb")), "--pr", "--yes") == 0
+    assert run_command(world, plan.replace(pull=PULL.replace(url="a\rb")), "--pr", "--yes") == 0
     assert "\r" not in capfd.readouterr().out
 
 

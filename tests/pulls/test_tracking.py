@@ -27,7 +27,7 @@ from tests.support.polling import until
 __all__ = ["hub", "tracker"]
 
 BEGAN = int(time.time())
-READY = PULL._replace(review=APPROVED, passed=1)
+READY = PULL.replace(review=APPROVED, passed=1)
 
 
 def tracker_at(seconds):
@@ -262,7 +262,7 @@ def test_daemon_makes_a_failed_check_a_need_and_stops_polling_after_the_merge(sh
     let_a_minute_pass()
     with tracker_at(0).cache.edit_under_lock() as contents:  # the daemon shows this after it has decided whether to ask
         for key, cached in contents.repositories.items():
-            contents.repositories[key] = cached._replace(pulls=(cached.pulls[0]._replace(state="closed"),))
+            contents.repositories[key] = cached.replace(pulls=(cached.pulls[0].replace(state="closed"),))
     until(lambda: not line()["summary"], line)
     assert "closed" in machine.list_json()["agents"][0]["git"]["pull_request"]["state"]
     assert len(github.exchanges) == asked
@@ -276,7 +276,7 @@ def test_daemon_makes_a_failed_check_a_need_and_stops_polling_after_the_merge(sh
 @pytest.mark.guard
 def test_pull_request_is_not_ready_while_anything_is_open(change):
     assert READY.is_ready_to_merge
-    assert not READY._replace(**change).is_ready_to_merge
+    assert not READY.replace(**change).is_ready_to_merge
 
 
 @pytest.mark.guard
@@ -288,8 +288,8 @@ def test_status_says_if_it_is_old_unknown_or_for_another_commit():
     assert status_text.format_pull_request_badge(moved) == "#7"
     assert status_text.format_pull_request_badge(PullRequestStatus(READY, "c2", error="offline")) == "#7?"
     assert status_text.serialize_pull_request_status(moved)["ready"] is False
-    failed = PullRequestStatus(PULL._replace(failed=("lint",)), "c2")
-    statuses = (failed, failed._replace(error="offline"), failed._replace(local_head="c3"))
+    failed = PullRequestStatus(PULL.replace(failed=("lint",)), "c2")
+    statuses = (failed, failed.replace(error="offline"), failed.replace(local_head="c3"))
     assert list(map(status_text.has_current_failed_checks, statuses)) == [True, False, False]
 
 
@@ -300,9 +300,9 @@ def test_partial_or_malformed_reply_does_not_count_as_complete(monkeypatch):
     monkeypatch.setattr(gh, "run_gh", lambda *_, **__: result)
     with pytest.raises(RefusedError, match="no"):
         query.fetch_pull_requests(PROJECT, ["wt/a"])
-    result = result._replace(ok=True)
+    result = result.replace(ok=True)
     assert "Only the latest" in query.fetch_pull_requests(PROJECT, ["wt/a"]).omitted
-    result = result._replace(out=b"<html>")
+    result = result.replace(out=b"<html>")
     for ask in (lambda: query.fetch_pull_requests(PROJECT, []), lambda: query.list_open_pull_requests("/", "a", 1)):
         with pytest.raises(RefusedError, match=query.UNREADABLE):
             ask()
@@ -353,9 +353,9 @@ def test_cache_takes_no_strangers_pull_request_and_never_reopens_a_merged_one(tr
     for state in ("MERGED", "OPEN"):
         hub.nodes = [node(state=state)]
         assert tracker.fetch_pull_request(CHECKOUT, layout)[0].state == MERGED
-    assert tracker.find_cached_pull_request(CHECKOUT._replace(head="c3")).pull is None
+    assert tracker.find_cached_pull_request(CHECKOUT.replace(head="c3")).pull is None
     hub.nodes = []
-    tracker.fetch_pull_request(CHECKOUT, layout._replace(project=GitHubRepository("github.com", "other", "shop")))
+    tracker.fetch_pull_request(CHECKOUT, layout.replace(project=GitHubRepository("github.com", "other", "shop")))
     assert tracker.find_cached_pull_request(CHECKOUT).pull is None
     assert "number: 7" not in str(hub.last_query)
 

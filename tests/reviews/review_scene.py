@@ -24,7 +24,7 @@ from tests.support.simulated_engine import run_inline, settle
 FOLDER = find_folder("tax")
 AGENT = "row:shop-wt-tax"
 OWN = ReviewComment("1", "tax.py", 1, 1, quote="+vat = 20", text="Why?", draft=False, blob="old")
-FINDING = OWN._replace(id="2", author="Codex", severity="high", draft=True)
+FINDING = OWN.replace(id="2", author="Codex", severity="high", draft=True)
 
 
 def make_diff(status, fingerprint="f1"):

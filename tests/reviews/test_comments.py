@@ -37,7 +37,7 @@ async def test_comment_that_fails_to_save_is_reported_and_saved_on_leaving(revie
 async def test_edit_made_while_a_comment_is_being_saved_is_saved_too(review):
     async def edit(_command):
         del review.scene.answers[SaveReviewComment]
-        review.comments.save_comment(OWN._replace(text="Why not?"))
+        review.comments.save_comment(OWN.replace(text="Why not?"))
         return CommandOutcome(succeeded=True)
 
     review.scene.answers[SaveReviewComment] = edit
@@ -47,29 +47,29 @@ async def test_edit_made_while_a_comment_is_being_saved_is_saved_too(review):
 
 
 async def test_reloading_stored_comments_undoes_no_change_by_the_user(review):
-    gone = FINDING._replace(id="3")
-    replaced = FINDING._replace(id="4")
+    gone = FINDING.replace(id="3")
+    replaced = FINDING.replace(id="4")
     review.comments.merge_stored([OWN, FINDING, gone, replaced])
-    review.comments.save_comment(edited := FINDING._replace(text="Mine"))
+    review.comments.save_comment(edited := FINDING.replace(text="Mine"))
     review.comments.delete_comment(gone)
     review.comments.merge_stored([FINDING, gone])
     await settle()
     assert (review.comments.by_id, list_saved(review.scene)) == (
         {"1": OWN, "2": edited},
-        [edited, gone._replace(text="")],
+        [edited, gone.replace(text="")],
     )
 
 
 @pytest.mark.parametrize("is_sent", [True, False])
 async def test_sending_takes_only_finished_comments_once_and_keeps_them_if_it_fails(review, is_sent):
     comments = review.comments
-    draft = OWN._replace(id="3", text="Half a", draft=True)
+    draft = OWN.replace(id="3", text="Half a", draft=True)
     comments.merge_stored([OWN, FINDING, draft])
     review.scene.answers[SendPrompt] = SendPromptResult(is_sent, "it has ended", "p1")
     comments.send_task = asyncio.create_task(comments.send(review.state.find_agent_list_entry(AGENT)))
     await comments.save_pending_comments()
     assert review.scene.commands_of_type(SendPrompt)[0].text.startswith("1 comment on")
-    assert [*comments.by_id.values()] == [OWN._replace(sent="prompt:p1" * is_sent), FINDING, draft]
+    assert [*comments.by_id.values()] == [OWN.replace(sent="prompt:p1" * is_sent), FINDING, draft]
     assert comments.comments_ready_to_send == [OWN] * (not is_sent)
 
 
@@ -82,7 +82,7 @@ async def test_comment_follows_its_line_unless_it_was_sent_or_deleted(review, ca
         return FileLinesResult(error="no such blob") if case == "unreadable" else FileLinesResult(lines)
 
     review.scene.answers[ReadFileLinesForDiff] = read
-    review.comments.merge_stored([OWN._replace(sent="prompt:p1" * (case == "sent"))])
+    review.comments.merge_stored([OWN.replace(sent="prompt:p1" * (case == "sent"))])
     loader = DiffLoader(review.scene, FOLDER)
     await move_comments_with_their_lines(review.comments, await loader.load_diff(), loader)
     await settle()

@@ -82,9 +82,9 @@ class Screen:
         return self.diffs.shown.version.tree
 
     async def change_files(self, version, result=None):
-        status = self.scene.fleet.git[FOLDER]._replace(version=version, at=self.diffs.shown.status.at + 1)
+        status = self.scene.fleet.git[FOLDER].replace(version=version, at=self.diffs.shown.status.at + 1)
         self.scene.answers[ReadDiff] = result or make_diff(status)
-        self.scene.show(self.scene.fleet._replace(git={FOLDER: status}))
+        self.scene.show(self.scene.fleet.replace(git={FOLDER: status}))
         self.diffs.follow_git_status()
         return await self.wait()
 
@@ -143,8 +143,8 @@ async def test_review_that_can_read_nothing_says_so_and_marks_nothing_as_seen(re
 
 @pytest.mark.parametrize(("role", "writes"), [(EngineRole.HOST, 1), (EngineRole.READ_ONLY, 0)])
 async def test_review_opens_on_all_changes_for_a_finding_and_writes_only_if_it_may(review, role, writes):
-    review.scene.show(review.scene.fleet._replace(role=role))
-    review.scene.answers[LoadReview] = SavedCodeReview((FINDING._replace(blob=""),))
+    review.scene.show(review.scene.fleet.replace(role=role))
+    review.scene.answers[LoadReview] = SavedCodeReview((FINDING.replace(blob=""),))
     screen = await Screen(review).open()
     assert (screen.loader.range, len(screen.seen), len(list_saved(review.scene))) == (
         DiffRange.SINCE_BASE,
@@ -163,7 +163,7 @@ async def test_finding_is_kept_only_after_all_of_it_was_on_the_screen(review, ro
     triage = FindingTriage(review.comments, view, lambda: None)
     triage.toggle_kept(triage.at_cursor)
     assert len(review.comments.comments_ready_to_send) == is_kept
-    review.comments.by_id["2"] = FINDING._replace(sent="prompt:p1")
+    review.comments.by_id["2"] = FINDING.replace(sent="prompt:p1")
     assert triage.at_cursor is None
 
 

@@ -106,8 +106,8 @@ def test_repeated_review_replaces_only_untouched_findings(repo):
     old.write_text(json.dumps(dict(list(ReviewComment("1", text="mine")._asdict().items())[:9])))  # as released
     store.replace_findings(convert(*map(finding, ("kept", "edited", "untouched"))))
     _, kept, edited, _ = store.load_comments().comments
-    store.save_comment(kept._replace(draft=False))
-    store.save_comment(edited._replace(edited=True))
+    store.save_comment(kept.replace(draft=False))
+    store.save_comment(edited.replace(edited=True))
     store.replace_findings(convert(finding("new")))
     assert [comment.text for comment in store.load_comments().comments] == ["mine", "kept", "edited", "new"]
 

@@ -306,8 +306,8 @@ def test_worktree_counts_as_merged_only_if_all_its_own_work_has_landed(shop):
     assert not empty.has_landed
     shop.sh("save a 1", at="a")
     assert ((unmerged := take(empty)).ahead, unmerged.has_landed) == (1, False)
-    assert unmerged._replace(has_landed=True, files=()).to_git_status_summary().is_merged
-    assert not unmerged._replace(has_landed=True).to_git_status_summary().is_merged
+    assert unmerged.replace(has_landed=True, files=()).to_git_status_summary().is_merged
+    assert not unmerged.replace(has_landed=True).to_git_status_summary().is_merged
     shop.sh('git reset -q "$(git commit-tree -m Other HEAD^{tree})"', at="a")
     assert "no common history" in take().notes
 

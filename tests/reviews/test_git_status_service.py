@@ -86,6 +86,6 @@ async def test_predicted_conflicts_are_published(core, folder, monkeypatch):
     forecast = status.ConflictForecast(error="not known")
     monkeypatch.setattr(status.ConflictForecaster, "predict_conflicts", lambda *_: {folder: forecast})
     service = status.GitStatusService(core)
-    service.snapshots[folder] = GitSnapshot(1, work_tree=changes.NO_CHECKOUT._replace(top=folder, common="/git"))
+    service.snapshots[folder] = GitSnapshot(1, work_tree=changes.NO_CHECKOUT.replace(top=folder, common="/git"))
     await service._predict_repository_conflicts("/git")
     assert core.fleet.git[folder].conflicts_error == "not known"

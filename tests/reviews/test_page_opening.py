@@ -37,7 +37,7 @@ async def test_page_stays_at_its_top_when_the_file_under_the_cursor_leaves_the_d
         await wait_for_texts(opened, "You asked", "vat = 20")
         screen = opened.app.screen
         await opened.until(lambda: screen.diff.screen_row_at_cursor)
-        screen.diff.files = tuple(file._replace(path="gone.py") for file in screen.diff.files)
+        screen.diff.files = tuple(file.replace(path="gone.py") for file in screen.diff.files)
         screen.diff.rows = {"gone.py": next(iter(screen.diff.rows.values()))}
         screen.open_task.folding.show_diff(screen.open_task.diffs.shown)
         scene.answers[ReadCheckOutput] = CheckOutput("pytest", "", TRACEBACK, "Please fix it")

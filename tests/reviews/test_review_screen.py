@@ -38,8 +38,8 @@ from tests.support.screens.real_engine import joined_dashboard, put_entries
 from tests.support.screens.scenes import open_scene
 
 CHANGED = CODE.replace("= 20\n", "= twenty()\nextra = '[b]\x1b[2J'\n")
-LONG = FINDING._replace(author="Co\x1bdex", text="Wrong\n" * 40, blob="new")
-SHORT = LONG._replace(id="3", text="Odd", quote="-vat = 19")
+LONG = FINDING.replace(author="Co\x1bdex", text="Wrong\n" * 40, blob="new")
+SHORT = LONG.replace(id="3", text="Odd", quote="-vat = 19")
 UNTESTED = PassEvidence(search=UntestedSearch(False, (Hunk("tax.py", 0, 1, 0, 1),)))
 
 
@@ -216,7 +216,7 @@ class ScriptedReview:
         return self.state.dashboard.last_outcome.message if self.state.dashboard.last_outcome else ""
 
     async def show(self, **fields):
-        self.scene.show(self.scene.fleet._replace(**fields))
+        self.scene.show(self.scene.fleet.replace(**fields))
         self.screen.refresh_from_agent_snapshot()
         await self.opened.pilot.pause()
 
@@ -241,7 +241,7 @@ async def test_comments_are_saved_as_they_are_typed_deleted_only_when_confirmed_
 
     scene = make_scene(monkeypatch)
     may_answer = asyncio.Event()
-    own = OWN._replace(text="Why\x1b?", blob="new")
+    own = OWN.replace(text="Why\x1b?", blob="new")
     scene.answers |= {LoadReview: SavedCodeReview((own,)), SendPrompt: send}
     async with open_scripted_review(scene) as review:
         screen = review.screen
@@ -317,9 +317,9 @@ async def test_review_follows_the_work_and_refuses_what_it_cannot_do(monkeypatch
         await review.act("comment")
         assert (screen.open_task.editor.editing_id, screen.open_task.comments.comments_ready_to_send) == (
             "",
-            [SHORT._replace(draft=False)],
+            [SHORT.replace(draft=False)],
         )
-        scene.answers[LoadReview] = SavedCodeReview((SHORT._replace(id="4", text="New"),))
+        scene.answers[LoadReview] = SavedCodeReview((SHORT.replace(id="4", text="New"),))
         await review.show(reviews={FOLDER: AgentReview("r1", DONE)})
         assert review.texts == ["New", "Odd"]
         assert "was not read" in await review.act("mark")
@@ -335,9 +335,9 @@ async def test_review_follows_the_work_and_refuses_what_it_cannot_do(monkeypatch
 
         assert await review.act("untested") == "No change is known to be untested"
         screen.open_task.comments.by_id.clear()
-        newer = status._replace(version="second", contents="second", at=status.at + 1)
+        newer = status.replace(version="second", contents="second", at=status.at + 1)
         scene.answers[ReadDiff] = make_diff(newer)
-        await review.show(checks={AGENT: check._replace(evidence=UNTESTED)}, git={FOLDER: newer})
+        await review.show(checks={AGENT: check.replace(evidence=UNTESTED)}, git={FOLDER: newer})
         assert screen.open_task.diffs.shown.version.tree == "second"
         assert [(await review.act("untested"))[:7] for _ in range(2)] == ["Added 1", "Added 0"]
         await review.act("open_editor")

@@ -36,7 +36,7 @@ def store(marker):
 
 
 def test_replacement_worktree_does_not_inherit_the_review(store, marker):
-    store.save_comment(MINE._replace(id="2", sent="prompt"))
+    store.save_comment(MINE.replace(id="2", sent="prompt"))
     assert (store.count_unsent_comments(), list_reviews_of_removed_worktrees(os.environ)) == (1, [])
     os.utime(marker, (1, 1))
     assert store.count_unsent_comments() == 1, "a backup has changed only the time"
@@ -71,7 +71,7 @@ def test_no_comment_is_lost_if_its_file_is_damaged_or_its_id_is_a_path(store):
     (folder / "3.json").write_text('{"txet": "Mine"}')
     assert len(store.load_comments().damaged_paths) == 2
     with pytest.raises(RefusedError):
-        store.save_comment(MINE._replace(id="../1"))
+        store.save_comment(MINE.replace(id="../1"))
     store.delete_review()
     assert sorted(os.listdir(folder)) == ["2.json", "3.json"]
 

@@ -110,7 +110,7 @@ def test_change_whose_contents_were_not_read_cannot_be_marked_as_viewed():
 @pytest.mark.guard
 def test_diff_since_seen_hides_nothing_if_that_version_is_doubtful_or_had_a_conflict(repo):
     def show(**changes):
-        review = reader.build_diff(snapshot, DiffRange.SINCE_SEEN, seen._replace(**changes))
+        review = reader.build_diff(snapshot, DiffRange.SINCE_SEEN, seen.replace(**changes))
         return review.note, {entry.file.path: entry.generated for entry in review.files}
 
     tree = worktree(repo, "tax")

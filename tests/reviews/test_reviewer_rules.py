@@ -215,7 +215,7 @@ def build(agent, tmp_path, monkeypatch):
         monkeypatch.setattr(reviewers.runner, "run_program", run_codex)
         (tmp_path / "schema").touch()
         start = ReviewerStart(
-            agent(key, *arguments)._replace(**fields), key, f"{tmp_path}/schema", f"{tmp_path}/private"
+            agent(key, *arguments).replace(**fields), key, f"{tmp_path}/schema", f"{tmp_path}/private"
         )
         return REVIEWERS[key].build_arguments(start)
 

@@ -144,7 +144,7 @@ async def test_open_findings_are_those_of_this_worktree_that_the_user_has_not_dr
     store.save_comment(finding)
     assert (await service.request(folder, after_check=True)).open_findings == 1
     core.provide(reviewers.ReviewerService, service)
-    await commands._save_review_comment(core.context, SaveReviewComment(folder, finding._replace(text="")))
+    await commands._save_review_comment(core.context, SaveReviewComment(folder, finding.replace(text="")))
     assert core.fleet.reviews[folder].open_findings == 0
     store.save_comment(finding)
     replace_worktree(folder)

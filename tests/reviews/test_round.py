@@ -60,7 +60,7 @@ class Morning(Night):
 
     async def _read_diff(self, command):
         status = self.statuses[command.folder]
-        self.show(self.fleet._replace(git={**self.fleet.git, command.folder: status}))
+        self.show(self.fleet.replace(git={**self.fleet.git, command.folder: status}))
         if command.folder in self.unchanged:
             return DiffResult(status, ReviewedVersion(status.version), ReviewDiff())
         return make_diff(status)
@@ -70,15 +70,15 @@ class Morning(Night):
 
     def change_check(self, name, **fields):
         key = f"row:shop-wt-{name}"
-        self.show(self.fleet._replace(checks={**self.fleet.checks, key: self.fleet.checks[key]._replace(**fields)}))
+        self.show(self.fleet.replace(checks={**self.fleet.checks, key: self.fleet.checks[key].replace(**fields)}))
 
     def change_nothing(self, name):
         folder = find_folder(name)
         check = self.fleet.checks[f"row:shop-wt-{name}"]
         self.unchanged.add(folder)
-        self.statuses[folder] = self.statuses[folder]._replace(can_merge=False, totals=None, largest_files=())
-        self.show(self.fleet._replace(git={**self.fleet.git, folder: self.statuses[folder]}))
-        self.change_check(name, state=CheckState.NO_CHANGES, doubts=check.doubts._replace(is_untouched=True))
+        self.statuses[folder] = self.statuses[folder].replace(can_merge=False, totals=None, largest_files=())
+        self.show(self.fleet.replace(git={**self.fleet.git, folder: self.statuses[folder]}))
+        self.change_check(name, state=CheckState.NO_CHANGES, doubts=check.doubts.replace(is_untouched=True))
 
     @property
     def prompts(self):
@@ -111,7 +111,7 @@ async def test_every_decision_opens_the_next_task_and_the_end_sums_them_up():
     scene.change_check("ask", turn_end=TurnEnd(0, "Which?", True))
     scene.change_nothing("idle")
     # Right after the dashboard has opened, git has not been asked about any folder.
-    scene.show(scene.fleet._replace(git={}))
+    scene.show(scene.fleet.replace(git={}))
     async with open_round(scene) as opened:
         for title, progress, keys in (
             ("Task ask", "1 of 7", ("r", *"Both", "enter")),
@@ -176,7 +176,7 @@ async def test_comments_on_the_only_task_stay_in_view_once_sent():
 async def test_next_task_opens_once_a_prompt_is_queued_and_not_if_it_is_refused(keys):
     async def deliver_slowly(command):
         queue = PromptQueue((QueuedPrompt(command.id, command.text),))
-        scene.show(scene.fleet._replace(queues={"row:shop-wt-red": queue}))
+        scene.show(scene.fleet.replace(queues={"row:shop-wt-red": queue}))
         await delivered.wait()
         return SendPromptResult(succeeded=True, id=command.id, delivered=True)
 
@@ -252,7 +252,7 @@ async def test_next_task_has_the_same_screen_and_nothing_of_the_last():
 
 async def test_x_in_the_list_rejects_a_planned_task_and_then_ends_it():
     scene = Morning(red="! Done", own="+ Done")
-    scene.show(scene.fleet._replace(started_tasks={"row:shop-wt-red": StartedTask("task:red")}))
+    scene.show(scene.fleet.replace(started_tasks={"row:shop-wt-red": StartedTask("task:red")}))
     scene.answers[PlanDiscard] = DiscardPreview()
     async with open_scene(scene, (200, 40)) as opened:
         await wait_for_texts(opened, "Needs you", "x reject")
@@ -287,8 +287,8 @@ async def test_checked_task_says_conflicts_only_of_its_base():
     scene = Morning(one="+ Done", two="+ Done")
     for name, branch in (("one", "wt/two"), ("two", "main")):
         conflicts = (PredictedConflict(branch, branch == "main", ("tax.py",), 1),)
-        scene.statuses[find_folder(name)] = scene.statuses[find_folder(name)]._replace(conflicts=conflicts)
-    scene.show(scene.fleet._replace(git=dict(scene.statuses)))
+        scene.statuses[find_folder(name)] = scene.statuses[find_folder(name)].replace(conflicts=conflicts)
+    scene.show(scene.fleet.replace(git=dict(scene.statuses)))
     async with open_scene(scene, (80, 24)) as opened:
         assert "passed" in opened.line_of("row:shop-wt-one")
         assert "conflicts" in opened.line_of("row:shop-wt-two")
@@ -318,7 +318,7 @@ async def test_backspace_takes_back_a_rejection_or_an_acceptance():
 @pytest.mark.slow
 async def test_permission_is_answered_in_the_round():
     scene = Morning(good="+ Done", ask="? rm -r build")
-    scene.show(scene.fleet._replace(started_tasks={"row:shop-wt-ask": StartedTask("task:ask")}))
+    scene.show(scene.fleet.replace(started_tasks={"row:shop-wt-ask": StartedTask("task:ask")}))
     async with open_round(scene) as opened:
         await wait_for_texts(opened, "It waits for your answer: Run rm -r build?", "r answer")
         await press(opened, "a")
@@ -389,11 +389,11 @@ async def test_rejected_task_is_promised_no_landing():
 
 async def test_page_of_an_unchecked_task_does_not_say_not_run_yet_while_its_landing_checks_it():
     scene = Morning(tax="+ Done")
-    scene.show(scene.fleet._replace(checks={}, started_tasks={"row:shop-wt-tax": StartedTask("task:tax")}))
+    scene.show(scene.fleet.replace(checks={}, started_tasks={"row:shop-wt-tax": StartedTask("task:tax")}))
     merge = MergeQueueEntry("1", "row:shop-wt-tax", "tax", "wt/tax", "main", state=MergeState.RUNNING, text="Building")
     async with open_round(scene) as opened:
         await wait_for_texts(opened, "not run yet")
-        scene.show(scene.fleet._replace(merges={"1": merge}))
+        scene.show(scene.fleet.replace(merges={"1": merge}))
         await wait_for_texts(opened, "Building")
         assert "not run yet" not in flatten(opened)
 
@@ -403,7 +403,7 @@ async def test_queue_says_that_a_task_is_fixed_once_a_later_turn_has_passed_with
     key = "row:shop-wt-tax"
     sent_at = scene.fleet.checks[key].turn_ended_at + 1
     merge = MergeQueueEntry("1", key, "tax", "wt/tax", "main", state=MergeState.HANDED_BACK, text="No", since=sent_at)
-    scene.show(scene.fleet._replace(merges={"1": merge}))
+    scene.show(scene.fleet.replace(merges={"1": merge}))
     scene.answers[ReadMergeOutput] = MergeOutputTail()
     async with open_scene(scene, (120, 40)) as opened:
         await press(opened, "L")
@@ -411,7 +411,7 @@ async def test_queue_says_that_a_task_is_fixed_once_a_later_turn_has_passed_with
         scene.change_check("tax", turn_ended_at=sent_at + 1, conflicts=())
         await wait_for_texts(opened, "1 fixed", "Fixed. Press M to merge it")
         task_id = get_roster(scene.fleet).find(key).task_id
-        scene.show(scene.fleet._replace(decisions={task_id: Decision("before the fix", version="after it")}))
+        scene.show(scene.fleet.replace(decisions={task_id: Decision("before the fix", version="after it")}))
         await wait_for_texts(opened, "1 fixed", "Fixed. Press f to review what has changed", "f changes")
         scene.change_check("tax", conflicts=("tax.py",))
         await wait_for_texts(opened, "1 asked to fix")
@@ -426,7 +426,7 @@ async def test_status_line_counts_a_fixed_task_as_the_queue_does():
         name: MergeQueueEntry(name, f"row:shop-wt-{name}", name, f"wt/{name}", "main", state=state, since=sent_at)
         for name, state in (("tax", MergeState.HANDED_BACK), ("vat", MergeState.FAILED))
     }
-    scene.show(scene.fleet._replace(merges=merges))
+    scene.show(scene.fleet.replace(merges=merges))
     async with open_scene(scene, (120, 40)) as opened:
         await wait_for_texts(opened, "1 not merged, 1 asked to fix · L shows why")
         scene.change_check("tax", turn_ended_at=sent_at + 1, conflicts=())

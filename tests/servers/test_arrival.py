@@ -110,7 +110,7 @@ def test_arrived_work_is_held_to_the_rules_of_any_landing(laptop):
     def add(files):
         new = commit_files(laptop.server, files)
         git(laptop.project, "fetch", "-q", str(laptop.server), "main")
-        return ArrivedWork(str(laptop.project), "main", laptop.offer._replace(new=new))
+        return ArrivedWork(str(laptop.project), "main", laptop.offer.replace(new=new))
 
     work = ArrivedWork(str(laptop.project), "main", laptop.offer)
     assert work.find_blocker() is None

@@ -56,7 +56,7 @@ class MockServer:
 
     def offer(self, target, old, new, commits=()):
         task = OfferedTask("/srv/worktrees/shop-wt-tax", "wt/tax", new, commits=commits)
-        self.state = self.state._replace(offer=Offer(COPY, "box", target, old, new, 1.0, (task,)))
+        self.state = self.state.replace(offer=Offer(COPY, "box", target, old, new, 1.0, (task,)))
 
     def fetch(self, into=""):
         context = MergeContext(self.home, list, lambda _: None, lambda _: None, "the user")
@@ -152,7 +152,7 @@ def test_lost_copy_frees_its_lines_and_is_not_proposed_again(server, owner):
     start_defaults.save_machine_choice(server.home, os.environ, server.project, "atlas")
     assert list_servers(server) == ["atlas"]
     home, project = owner
-    server.state = server.state._replace(home=home, project=project)
+    server.state = server.state.replace(home=home, project=project)
     with pytest.raises(RefusedError, match="can be planned again"):
         sending.survey_copy(server, server.link, SurveyQuestion(COPY))
     assert list_servers(server) == []

@@ -187,7 +187,7 @@ def test_first_transfer_that_fails_leaves_no_copy(server):
 def test_copy_that_holds_anything_is_not_discarded(server, script):
     copy = ProjectCopy("home", "/src/shop")
     creating.create_copy(str(server.copy), copy, "sha1")
-    assert not creating.discard_empty_copy(str(server.copy), copy._replace(project="/src/other"))
+    assert not creating.discard_empty_copy(str(server.copy), copy.replace(project="/src/other"))
     server.sh(script, at=server.copy)
     assert not creating.discard_empty_copy(str(server.copy), copy)
     assert os.path.isdir(server.copy / ".git")

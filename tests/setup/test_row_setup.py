@@ -28,7 +28,7 @@ def box(comm_home):
 
 
 def arguments(box, agent="claude", *extra):
-    table = catalog.BUILT_IN[agent]._replace(start=extra)
+    table = catalog.BUILT_IN[agent].replace(start=extra)
     words = row_setup.build_launch_arguments(get_current_comm_home(), table, os.environ, str(box.work))
     row_setup.write_agent_launch_files(get_current_comm_home(), table, os.environ)
     return words

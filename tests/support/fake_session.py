@@ -72,7 +72,7 @@ class FakeSession:
         """Set the session's ancestor processes, nearest first."""
         procs = copy.copy(self.home.procs)
         procs.ancestors = ancestors
-        self.home = self.home._replace(procs=procs)
+        self.home = self.home.replace(procs=procs)
         return self
 
     def in_row(self, row: str) -> FakeSession:

@@ -51,7 +51,7 @@ class FakeEngine:
         return TerminalUnavailable(f"no capsule answers for {row}")
 
     def change(self) -> None:
-        self.fleet = self.fleet._replace(revision=self.fleet.revision + 1)
+        self.fleet = self.fleet.replace(revision=self.fleet.revision + 1)
         for changed in tuple(self.listeners):
             changed()
 

@@ -27,7 +27,7 @@ class JoinedSession(FakeSession):
 
     def __init__(self, folder: Path) -> None:
         super().__init__(folder)
-        self.home = self.home._replace(procs=MachineWithId())
+        self.home = self.home.replace(procs=MachineWithId())
         self.write_self_file("h\nrepo=alpha\nroot={root}\n")
         self.register()
         self.transcript = folder / "transcript.jsonl"
@@ -74,7 +74,7 @@ class JoinedSession(FakeSession):
     ) -> turn_end.ContinueTurnDecision | turn_end.AllowTurnEndDecision:
         """Run the end-of-turn check, and record a hold as the hook command does."""
         turn = turn_end.TurnEndEvent(KEY, held_before=False, transcript=str(self.transcript), last_message="")
-        outcome = self.check(turn._replace(**fields), home)
+        outcome = self.check(turn.replace(**fields), home)
         if isinstance(outcome, turn_end.ContinueTurnDecision):
             turn_end.record_that_turn_was_extended(home or self.home, outcome)
         return outcome

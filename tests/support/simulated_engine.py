@@ -66,7 +66,7 @@ class SimulatedCore(EngineCore):
 
     def configure(self, **settings):
         config = self.settings.config
-        self.settings.config = config._replace(values={**config.values, **settings})
+        self.settings.config = config.replace(values={**config.values, **settings})
 
     async def handle(self, command):
         """Run a command's handler, which raises its refusal."""
@@ -128,7 +128,7 @@ class Simulation:
     def make_core(self, fleet=None, *, home=None, environ=os.environ):
         """Return a core that is closed when the simulation ends."""
         home = home or CommHome(os.environ["SOT_COMM_HOME"])
-        core = SimulatedCore(home._replace(clock=self.clock), environ, fleet or Fleet(host="box"))
+        core = SimulatedCore(home.replace(clock=self.clock), environ, fleet or Fleet(host="box"))
         self._cleanups.push_async_callback(core.close)
         self._cleanups.push_async_callback(core.stop_tasks)
         return core

@@ -33,11 +33,11 @@ def make_row(state="idle", name="r", summary="", since=-100.0, **fields):
     """Return a terminal in /work/NAME whose Claude Code has reported `state`."""
     report = StatusReport(state, summary, REPORT if state else "", NOW + since)
     row = RowSnapshot(name, name, name, f"/work/{name}", "claude", "ready", report=report, is_agent=True)
-    return row._replace(**{"is_woken": fields.get("agent", "claude") == "claude"} | fields)
+    return row.replace(**{"is_woken": fields.get("agent", "claude") == "claude"} | fields)
 
 
 def make_entry(handle="h", **fields):
-    return RegistryEntry(handle, "box", root="/p", last_seen=stamp(), status_at=stamp(-100))._replace(**fields)
+    return RegistryEntry(handle, "box", root="/p", last_seen=stamp(), status_at=stamp(-100)).replace(**fields)
 
 
 def make_fleet(*parts, **fields):
@@ -47,7 +47,7 @@ def make_fleet(*parts, **fields):
         rows={part.id: part for part in parts if isinstance(part, RowSnapshot)},
         registry_entries={part.handle: part for part in parts if isinstance(part, RegistryEntry)},
         registry=RegistryReadResult(RegistryReadStatus.PRESENT, NOW),
-    )._replace(**fields)
+    ).replace(**fields)
 
 
 class ProcessTable:

@@ -45,9 +45,9 @@ class Day:
         row = RowSnapshot(f"ws-{name}", name, name, str(root), agent, "ready", name, is_agent=True, started_at=1.0)
         entry = RegistryEntry(name, host=host, root=str(root), workspace_id=row.id)
         fleet = self.fleet
-        self.fleet = fleet._replace(
+        self.fleet = fleet.replace(
             registry_entries={**fleet.registry_entries, name: entry},
-            rows={**fleet.rows, row.id: row._replace(**fields)},
+            rows={**fleet.rows, row.id: row.replace(**fields)},
             sessions={**fleet.sessions, make_terminal_agent_id(row.id): Session(agent, name, row=row.id)},
         )
         entries = {

@@ -71,7 +71,7 @@ def test_running_task_is_not_woken_after_a_rejection_or_a_limit(changes, is_held
 def test_notice_of_mail_does_not_overtake_the_task_itself():
     fleet = make_night(mail=unread(NOW))
     agent, _ = read(fleet)
-    agent = agent._replace(task=agent.task._replace(prompt_id="p"), queue=PromptQueue((QueuedPrompt("p", "Tax"),)))
+    agent = agent.replace(task=agent.task.replace(prompt_id="p"), queue=PromptQueue((QueuedPrompt("p", "Tax"),)))
     assert explain_why_mail_must_wait(fleet, agent, NOW) == "it has yet to take its task"
 
 
@@ -98,7 +98,7 @@ def test_reply_to_mail_keeps_the_answer_and_an_acceptance_of_its_question():
     fleet = make_night(session=later, check={"turn_stamp": NOW - 100, "turn_end": end, "is_kept": True})
     agent, status = read(fleet)
     assert (agent.session.answer, status.cause) == (end.answer, Cause.QUESTION)
-    assert read(fleet._replace(decisions=decided(accepted_version="v1")))[1].phase is Phase.ACCEPTED
+    assert read(fleet.replace(decisions=decided(accepted_version="v1")))[1].phase is Phase.ACCEPTED
 
 
 def claude_turn(text, at):

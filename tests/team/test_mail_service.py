@@ -133,7 +133,7 @@ async def test_idle_exchange_is_published_until_a_file_changes(core, exchange):
 
 async def test_prompt_starts_the_count_of_an_exchange_again(core, exchange):
     await exchange.send(exchanges.MAX_IDLE_MESSAGES)
-    sessions = {key: session._replace(prompted_at=NOW + 60) for key, session in core.fleet.sessions.items()}
+    sessions = {key: session.replace(prompted_at=NOW + 60) for key, session in core.fleet.sessions.items()}
     core.update_fleet(sessions=sessions)
     await exchange.send(1)
     assert core.fleet.idle_exchanges == ()

@@ -118,15 +118,15 @@ def test_resting_codex_has_the_mode_that_it_has_logged_last(day, tmp_path, setti
 def test_codex_without_a_server_has_the_mode_that_it_has_logged_since_its_start(day, tmp_path, logged_at, is_known):
     day.add_agent("bob", day.shop, "codex", started_at=1000.0)
     session = write_codex_log(tmp_path, allow_writing_to("tmpdir"), at=logged_at)
-    day.fleet = day.fleet._replace(sessions={**day.fleet.sessions, make_terminal_agent_id("ws-bob"): session})
+    day.fleet = day.fleet.replace(sessions={**day.fleet.sessions, make_terminal_agent_id("ws-bob"): session})
     assert day.may_write() is is_known
 
 
 @pytest.mark.parametrize("name", ["ann", "bob"])
 def test_agent_that_joined_from_another_project_than_its_terminals_is_outside(day, tmp_path, name):
     entries = day.fleet.registry_entries
-    moved = entries[name]._replace(root=str(tmp_path / "other"))
-    day.fleet = day.fleet._replace(registry_entries={**entries, name: moved})
+    moved = entries[name].replace(root=str(tmp_path / "other"))
+    day.fleet = day.fleet.replace(registry_entries={**entries, name: moved})
     assert not day.may_write()
 
 
@@ -143,13 +143,13 @@ def test_reply_has_the_limits_of_any_message(day, asker, is_allowed):
 
 
 def test_idle_exchange_goes_on_only_with_the_users_approval(day):
-    day.fleet = day.fleet._replace(idle_exchanges=(("ann", "bob"),))
+    day.fleet = day.fleet.replace(idle_exchanges=(("ann", "bob"),))
     assert (day.may_write(), day.may_write("@operator")) == (False, True)
 
 
 @pytest.mark.parametrize("to", ["@bob", "@operator"])
 def test_message_waits_for_an_engine_that_restarts(day, monkeypatch, to):
-    without_engine = day.fleet._replace(idle_exchanges=None)
+    without_engine = day.fleet.replace(idle_exchanges=None)
     readings = iter([without_engine, without_engine])
     monkeypatch.setattr(addressees, "_RETRY_SECS", 0)
     monkeypatch.setattr(addressees, "read_fleet", lambda *_, **__: next(readings, day.fleet))
@@ -158,7 +158,7 @@ def test_message_waits_for_an_engine_that_restarts(day, monkeypatch, to):
 
 def test_message_is_refused_if_no_engine_comes(day, monkeypatch):
     monkeypatch.setattr(addressees, "_RESTART_SECS", 0)
-    day.fleet = day.fleet._replace(idle_exchanges=None)
+    day.fleet = day.fleet.replace(idle_exchanges=None)
     assert "background service is running" in day.refusal("send", to="@bob", text="hello")
 
 

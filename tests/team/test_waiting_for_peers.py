@@ -17,7 +17,7 @@ from sot_tui.fleet.values.states import State
 from tests.lifecycle.test_waits import ENTRY
 from tests.planned.stand_ins import FINISHED, NOW, make_fleet
 
-ASKER = ENTRY._replace(state=State.DONE, is_done=True)
+ASKER = ENTRY.replace(state=State.DONE, is_done=True)
 PEER = RegistryEntry("review", "box", last_seen=format_timestamp(NOW))
 ASKED = {"review": InboxSummary(asked=(PeerQuestion("0123abcd", "tax", "review", "Is it right?", FINISHED - 5),))}
 
@@ -42,7 +42,7 @@ HAS_FINISHED = (State.DONE, AttentionReason.DONE)
     [
         pytest.param({}, WAITS, id="open"),
         pytest.param({"mail": {}}, HAS_FINISHED, id="closed"),
-        pytest.param({"peer": PEER._replace(last_seen=format_timestamp(NOW - 9000))}, HAS_FINISHED, id="offline"),
+        pytest.param({"peer": PEER.replace(last_seen=format_timestamp(NOW - 9000))}, HAS_FINISHED, id="offline"),
         pytest.param({"session_links": {"review": HandleSessionLink(gone=True)}}, HAS_FINISHED, id="ended"),
         pytest.param({"session": {"prompted_at": FINISHED - 2}}, HAS_FINISHED, id="prompted since"),
     ],
@@ -56,8 +56,8 @@ def test_wait_follows_the_peers_heartbeat():
     later = NOW + fleet.live_secs + 1
     assert read(fleet) == WAITS
     assert read(fleet, later) == HAS_FINISHED
-    entries = {**fleet.registry_entries, "review": PEER._replace(last_seen=format_timestamp(later))}
-    assert read(fleet._replace(registry_entries=entries), later) == WAITS
+    entries = {**fleet.registry_entries, "review": PEER.replace(last_seen=format_timestamp(later))}
+    assert read(fleet.replace(registry_entries=entries), later) == WAITS
 
 
 @pytest.mark.parametrize(

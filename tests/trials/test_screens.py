@@ -31,7 +31,7 @@ async def test_agent_is_tried_once_and_only_after_the_key():
     async def preview(command):
         if command.try_agent:
             return replace(UNTRIED, running_trials=1)
-        failure = OFFER._replace(problem="It failed. " * 30, remedy="Try another", output=("no port",))
+        failure = OFFER.replace(problem="It failed. " * 30, remedy="Try another", output=("no port",))
         return replace(UNTRIED, warnings=(failure,)) if count_trials() else UNTRIED
 
     scene = make_scene()
@@ -67,8 +67,8 @@ async def test_late_result_undoes_no_correction():
 async def test_one_key_checks_again_all_that_a_failing_base_has_held():
     scene = Night([(name, name, "! Done", "") for name in ("tax", "vat", "fee")])
     checks = scene.fleet.checks
-    held = {key: checks[key]._replace(state=CheckState.BASE_FAILS) for key in ("row:shop-wt-tax", "row:shop-wt-vat")}
-    scene.show(scene.fleet._replace(checks=checks | held))
+    held = {key: checks[key].replace(state=CheckState.BASE_FAILS) for key in ("row:shop-wt-tax", "row:shop-wt-vat")}
+    scene.show(scene.fleet.replace(checks=checks | held))
     async with open_scene(scene) as opened:
         await opened.app.push_screen(dialog := CheckDialog(opened.app.machine_state, "row:shop-wt-tax"))
         await dialog.action_act("reload")

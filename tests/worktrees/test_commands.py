@@ -49,7 +49,7 @@ def test_commands_stop_before_git_if_the_caller_is_not_allowed(run, monkeypatch)
     assert "registry could not be read; nobody was reminded" in run("worktree-sync")[2]
     resolve = session_identity.resolve_identity
     monkeypatch.setattr(
-        session_identity, "resolve_identity", lambda *a, **k: resolve(*a, **k)._replace(refusal="a sub-agent")
+        session_identity, "resolve_identity", lambda *a, **k: resolve(*a, **k).replace(refusal="a sub-agent")
     )
     for words in (["worktree-clean"], ["worktree-new", "b"], ["worktree-sync", "--merge"]):
         assert run(*words) == (1, "", f"sot-tui {words[0]}: a sub-agent\n")

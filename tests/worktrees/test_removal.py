@@ -150,12 +150,12 @@ def test_discard_is_refused_if_something_could_not_be_saved(tree, monkeypatch):
 
     def find_reason(**changes):
         return removal.find_reason_to_keep(
-            repo, state._replace(**changes), removal.RemovalTerms(discards=True, deletes_ignored=False)
+            repo, state.replace(**changes), removal.RemovalTerms(discards=True, deletes_ignored=False)
         )
 
     assert find_reason() == ""
     assert find_reason(live=("h",)) == "@h is running there"
-    assert find_reason(tree=state.tree._replace(missing=True)) == ""
+    assert find_reason(tree=state.tree.replace(missing=True)) == ""
     with process_in(tree.folder):
         assert "works in it" in find_reason()
     tree.sh("git init -q --template= inner")

@@ -90,8 +90,8 @@ def _build_session(home: Path, name: str, turn: SampleTurn) -> Session:
     session = Session(turn.agent, name, f"/src/{name}", report=report, place=turn.place)
     session = summarise(home, name, turn).fill_session_from_summary(session, 0)
     if session.activity == codex_log.RUNNING_SCRIPT:  # only Codex's server names the command
-        session = session._replace(activity=f"Running {turn.text}")
-    return session._replace(reported_at=0.0)  # the transcript has the real time
+        session = session.replace(activity=f"Running {turn.text}")
+    return session.replace(reported_at=0.0)  # the transcript has the real time
 
 
 def _build_scene(home: Path, turns: Mapping[str, SampleTurn]) -> Scene:
@@ -105,10 +105,10 @@ def _build_scene(home: Path, turns: Mapping[str, SampleTurn]) -> Scene:
         sessions[make_conversation_key(session) if turn.place else make_terminal_agent_id(name)] = session
         if row := rows.get(name):
             says = f"approve Bash: {turn.text}" if turn.state == "?" else ""
-            report = row.report._replace(state=session.report.state, summary=says, since=NOW - turn.age)
-            rows[name] = row._replace(report=report, agent=turn.agent)
+            report = row.report.replace(state=session.report.state, summary=says, since=NOW - turn.age)
+            rows[name] = row.replace(report=report, agent=turn.agent)
     scene.viewers |= create_terminals()
-    scene.show(scene.fleet._replace(rows=rows, sessions=sessions))
+    scene.show(scene.fleet.replace(rows=rows, sessions=sessions))
     return scene
 
 

@@ -56,8 +56,8 @@ class SampleDataEngine(Engine):
     def fleet(self) -> Fleet:
         simulated = self._scene.fleet
         if isinstance(self._scene, Night):  # the morning has no mail and none of the day's agents
-            return simulated._replace(revision=super().fleet.revision)
-        return super().fleet._replace(rows=simulated.rows, sessions=simulated.sessions)
+            return simulated.replace(revision=super().fleet.revision)
+        return super().fleet.replace(rows=simulated.rows, sessions=simulated.sessions)
 
     async def run_command[T](self, command: Command[T], *args: Any, **options: Any) -> T:
         if isinstance(command, _SIMULATED_COMMANDS):

@@ -58,8 +58,8 @@ class DemoMorning(Night):
         for folder, diffs in self._diffs.items():
             files = tuple(diff.file for diff in diffs)
             totals = sum_changed_files_and_lines(files) if files else None
-            git[folder] = git[folder]._replace(totals=totals, largest_files=files, can_merge=bool(files))
-        self.show(self.fleet._replace(git=git))
+            git[folder] = git[folder].replace(totals=totals, largest_files=files, can_merge=bool(files))
+        self.show(self.fleet.replace(git=git))
         self._change_check(FAILING_TASK, summary=FAILURE)
         for name, task in TASK_BY_NAME.items():
             self._add_report(name, task.first_turn.report)
@@ -76,7 +76,7 @@ class DemoMorning(Night):
 
     def _change_check(self, name: str, **fields: Any) -> None:
         key = f"row:{PROJECT}-wt-{name}"
-        self.show(self.fleet._replace(checks={**self.fleet.checks, key: self.fleet.checks[key]._replace(**fields)}))
+        self.show(self.fleet.replace(checks={**self.fleet.checks, key: self.fleet.checks[key].replace(**fields)}))
 
     async def _read_diff(self, command: ReadDiff) -> DiffResult:
         status = self.fleet.git[command.folder]
@@ -87,7 +87,7 @@ class DemoMorning(Night):
         assert agent  # noqa: S101
         version = self.fleet.git[agent.work_folder].work_version
         decision = Decision(decided_at=NOW, version=version, read_at=NOW, accepted_version=version)
-        self.show(self.fleet._replace(decisions={**self.fleet.decisions, agent.task_id: decision}))
+        self.show(self.fleet.replace(decisions={**self.fleet.decisions, agent.task_id: decision}))
         return CommandOutcome(succeeded=True)
 
     async def _preview_merges(self, command: PreviewMerges) -> MergePreviews:

@@ -48,9 +48,9 @@ def store_merges(sample_data: SampleData) -> None:
         )
         names = (shown.agent, name, branch, shown.target, shown.repository)
         progress = MergeQueueEntry(name, *names, "batch", state, text, NOW - 200 + 50 * number, has_fix_prompt=failed)
-        progress = progress._replace(title=title)
+        progress = progress.replace(title=title)
         job = MergeJob(progress, ConfirmedMergeRequest(shown, UserMergeOptions("merge")), "the user")
-        jobs.append(job._replace(output=FAILING, fix_prompt=PROMPT.replace("wt/ledger", branch)) if failed else job)
+        jobs.append(job.replace(output=FAILING, fix_prompt=PROMPT.replace("wt/ledger", branch)) if failed else job)
     MergeJobFile(sample_data.home.disk, os.environ).save(jobs)
 
 

@@ -17,7 +17,7 @@ _AUTHORS_ADDRESS = f"{AUTHOR}-{HOST}"
 _REVIEWERS_ADDRESS = f"{REVIEWER}-{HOST}"
 _OTHER_TURNS = {name: AGENT_TURNS[name] for name in ("api", "billing", "mobile", "parser")}
 _FIRST = questions.AgentToAgentQuestion("3fa9c210", _AUTHORS_ADDRESS, _REVIEWERS_ADDRESS, demo_review.REQUEST, ())
-_SECOND = _FIRST._replace(id="7b02e4d1", text=demo_review.SECOND_REQUEST)
+_SECOND = _FIRST.replace(id="7b02e4d1", text=demo_review.SECOND_REQUEST)
 
 
 def _ask(sample_data: SampleData, question: questions.AgentToAgentQuestion, age: float) -> None:

@@ -3,10 +3,11 @@
 # ruff: noqa: ARG002  (the defaults ignore their arguments)
 
 from collections.abc import Callable, Mapping, Sequence
-from typing import Any, NamedTuple
+from typing import Any
 
 from sot_tui.agents.report import NO_REPORT, StatusReport
 from sot_tui.base.disk import Disk
+from sot_tui.base.records import Record
 lazy from sot_tui.agents.carried_rules import ProjectCopies
 lazy from sot_tui.agents.chosen_model import ModelChoice
 lazy from sot_tui.agents.definition import AgentDefinition, Argv
@@ -17,7 +18,7 @@ lazy from sot_tui.agents.sessions.session import AsyncQuestion, CachedFileReader
 lazy from sot_tui.agents.transcripts.events import TranscriptFormat
 
 
-class ProposedPlan(NamedTuple):
+class ProposedPlan(Record):
     """A plan that an agent proposed at the end of a session's last turn."""
 
     session: str
@@ -27,7 +28,7 @@ class ProposedPlan(NamedTuple):
     markdown: str
 
 
-class AgentRun(NamedTuple):
+class AgentRun(Record):
     """An agent on this machine, with what is needed to find its present permission mode."""
 
     definition: AgentDefinition
@@ -39,14 +40,14 @@ class AgentRun(NamedTuple):
     """We have stopped it, and it will be resumed in its last mode."""
 
 
-class AgentRights(NamedTuple):
+class AgentRights(Record):
     is_guarded: bool
     """It runs in a sandbox, or in a mode that asks or judges."""
     may_only_read: bool
     """It may only read, or only plan."""
 
 
-class ToolCaller(NamedTuple):
+class ToolCaller(Record):
     """Who has called one of our tools."""
 
     conversation: str = ""

@@ -2,14 +2,15 @@
 
 import re
 from collections.abc import Sequence
-from typing import NamedTuple, Protocol
+from typing import Protocol
 
 from sot_tui.agents.prompts.syntax import begins_with_literal_slash
+from sot_tui.base.records import Record
 lazy from sot_tui.agents.channels.request_form import ReplyToAgentRequest, RequestForm
 lazy from sot_tui.agents.sessions.session import Session
 
 
-class ServerRequest(NamedTuple):
+class ServerRequest(Record):
     """A request from an agent's server that awaits the user's answer."""
 
     number: int | str
@@ -26,7 +27,7 @@ class ServerRequest(NamedTuple):
     """The name of the sub-agent that asks; empty if the main thread asks."""
 
 
-class ServerTurn(NamedTuple):
+class ServerTurn(Record):
     """One turn of a thread, as the agent's server reports it."""
 
     id: str

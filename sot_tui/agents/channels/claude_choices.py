@@ -8,7 +8,7 @@ and predicted otherwise. The dialog has several variants, so a predicted option 
 import os
 import re
 from collections.abc import Mapping, Sequence
-from typing import Any, NamedTuple
+from typing import Any
 
 from sot_tui.agents.channels.effects import (
     ALLOW_LASTING,
@@ -19,6 +19,7 @@ from sot_tui.agents.channels.effects import (
 )
 from sot_tui.agents.channels.request_form import NO, YES, PermissionDialogContext, list_or_empty, string_or_empty
 from sot_tui.agents.sessions.session import get_nested_value
+from sot_tui.base.records import Record
 
 PLAN_TOOL = "ExitPlanMode"
 EDIT_TOOLS = frozenset({"Edit", "MultiEdit", "Write", "NotebookEdit"})
@@ -49,7 +50,7 @@ _PREFIX_LABEL = re.compile(r"Yes, and don.t ask again for: (.+) \*")
 """Captures the command prefix in a label such as `Yes, and don't ask again for: npm test *`."""
 
 
-class PermissionChoice(NamedTuple):
+class PermissionChoice(Record):
     """One option of a permission dialog, and the reply that our hook gives Claude Code when the user picks it."""
 
     label: str

@@ -5,19 +5,20 @@ import json
 import os
 from collections.abc import Mapping
 from hashlib import sha256
-from typing import Any, NamedTuple
+from typing import Any
 
 from sot_tui.agents.channels import diffs
 from sot_tui.agents.channels.request_form import list_or_empty, string_or_empty
 from sot_tui.agents.sessions.session import get_nested_value
 from sot_tui.base.disk import Disk, NotRegularFileError
+from sot_tui.base.records import Record
 
 MAX_BYTES = 2 << 20
 DIFFED_FIELDS = frozenset({"content", "old_string", "new_string", "edits", "new_source"})
 """The fields of a tool's input that the diff replaces."""
 
 
-class FileSnapshot(NamedTuple):
+class FileSnapshot(Record):
     """The state of a file that an agent wants to edit. Snapshots are compared to detect an outdated diff preview."""
 
     path: str
@@ -42,8 +43,8 @@ def read_file_snapshot(disk: Disk, path: str, folder: str) -> FileSnapshot:
     file = FileSnapshot(path, path)
     full_path = os.path.join(folder, path)
     if path.startswith("~") or "\0" in path or not os.path.isabs(full_path):
-        return file._replace(problem="its path cannot be resolved")
-    file = file._replace(real_path=os.path.realpath(full_path))
+        return file.replace(problem="its path cannot be resolved")
+    file = file.replace(real_path=os.path.realpath(full_path))
     try:
         data = disk.read_with_size_limit(full_path, MAX_BYTES)
     except FileNotFoundError:
@@ -51,14 +52,14 @@ def read_file_snapshot(disk: Disk, path: str, folder: str) -> FileSnapshot:
     except OSError as error:
         # Without the contents, the file's metadata must show whether it changes before the user answers.
         version = " ".join(map(str, disk.fingerprint(full_path) or ()))
-        return file._replace(problem=_describe_read_error(error), version=version)
-    file = file._replace(version=sha256(data).hexdigest())
-    binary = file._replace(problem="it exists, and is binary or not UTF-8")
+        return file.replace(problem=_describe_read_error(error), version=version)
+    file = file.replace(version=sha256(data).hexdigest())
+    binary = file.replace(problem="it exists, and is binary or not UTF-8")
     try:
         text = data.decode()
     except UnicodeDecodeError:
         return binary
-    return binary if "\0" in text else file._replace(text=text)
+    return binary if "\0" in text else file.replace(text=text)
 
 
 def _describe_read_error(error: OSError) -> str:

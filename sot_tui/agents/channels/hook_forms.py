@@ -68,7 +68,7 @@ def form_from_hook_request(
     form = _build_permission_form(agent, event, tool, {"command": None, **tool_input}, dialog)  # show the command first
     action = _ACTIONS.get(tool, "")
     path = file_edits.path_from_tool_input(tool_input)
-    return form._replace(
+    return form.replace(
         action=action,
         command=string_or_empty(tool_input.get("command")) if action == "command" else "",
         paths=(path,) if path else (),
@@ -128,7 +128,7 @@ def _build_permission_form(
     choices = _build_permission_choices(agent, event, dialog)
     options = {choice.label: _format_hook_output(agent, choice.decision) for choice in choices}
     form = request_form.build_permission_form(subject, fields, options, build_refusal_reply)
-    form = form._replace(effects=tuple(choice.effect for choice in choices), folder=string_or_empty(event.get("cwd")))
+    form = form.replace(effects=tuple(choice.effect for choice in choices), folder=string_or_empty(event.get("cwd")))
     return form if choices else form.as_read_only()
 
 
@@ -157,8 +157,8 @@ def _build_file_edit_form(
     fields |= {key: value for key, value in tool_input.items() if key not in hidden and value is not False}
     form = _build_permission_form(claude.TABLE.key, event, tool, fields, dialog)
     lines = (form.lines[0], *notes, *form.lines[1:])
-    form = form._replace(lines=(*lines, *diff), paths=(file.path,))
-    return form._replace(body_format="diff", body_start=len(lines), action="edit") if diff else form
+    form = form.replace(lines=(*lines, *diff), paths=(file.path,))
+    return form.replace(body_format="diff", body_start=len(lines), action="edit") if diff else form
 
 
 def _build_plan_approval_form(
@@ -171,10 +171,10 @@ def _build_plan_approval_form(
         *format_name_value_lines({**tool_input, "plan": None, "planFilePath": None}),
     )
     if not plan:
-        return form._replace(title="approve leaving plan mode", lines=lines)
+        return form.replace(title="approve leaving plan mode", lines=lines)
     body = plan.split("\n")
     title = f"approve the plan: {body[0].lstrip('# ')}"
-    return form._replace(title=title, lines=(*lines, *body), body_format="markdown", body_start=len(lines))
+    return form.replace(title=title, lines=(*lines, *body), body_format="markdown", body_start=len(lines))
 
 
 def _build_question_form(agent: str, event: Mapping[str, Any], tool_input: Mapping[str, Any]) -> RequestForm | None:

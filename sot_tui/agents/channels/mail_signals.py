@@ -8,10 +8,10 @@ per-session flags in the same folder, as empty files.
 import os
 from collections.abc import Collection, Mapping
 from contextlib import suppress
-from typing import NamedTuple
 
 from sot_tui.agents.conversations import is_valid_conversation_id
 from sot_tui.base import paths
+from sot_tui.base.records import Record
 lazy from sot_tui.comm.home import CommHome
 
 TURN = "turn"
@@ -23,7 +23,7 @@ def mail_signal_folder(environ: Mapping[str, str]) -> str:
     return f"{paths.tui_state_folder(environ)}/bells"
 
 
-class NewMailSignalFile(NamedTuple):
+class NewMailSignalFile(Record):
     """The file that is touched to notify one session of new mail. It may not exist yet."""
 
     home: CommHome

@@ -5,10 +5,11 @@ A form omits nothing: unknown fields are shown like any other. No I/O; all text 
 
 import json
 from collections.abc import Callable, Mapping, Sequence
-from typing import Any, NamedTuple
+from typing import Any
 
 from sot_tui.agents.channels.effects import CHOICE, classify_option_effect_by_label
 from sot_tui.agents.sessions.session import get_nested_value
+from sot_tui.base.records import Record
 
 PERMISSION = "permission"
 QUESTION = "question"
@@ -27,7 +28,7 @@ MAX_CHARS = 100_000
 """A longer request is truncated and must be answered in its terminal, so nothing is approved unseen."""
 
 
-class ReplyToAgentRequest(NamedTuple):
+class ReplyToAgentRequest(Record):
     """The response that is sent to an agent when the user answers its request."""
 
     data: Mapping[str, object]
@@ -35,7 +36,7 @@ class ReplyToAgentRequest(NamedTuple):
     """The user's free text, if `data` has no field for it."""
 
 
-class PermissionDialogContext(NamedTuple):
+class PermissionDialogContext(Record):
     """Information about a permission dialog that is not in the hook's input."""
 
     labels: tuple[str, ...] = ()
@@ -46,7 +47,7 @@ class PermissionDialogContext(NamedTuple):
     """Only administrator-managed rules are allowed, so the dialog may lack "don't ask again"."""
 
 
-class RequestForm(NamedTuple):
+class RequestForm(Record):
     """A permission request or question to show to the user, with its possible answers."""
 
     kind: str
@@ -93,13 +94,13 @@ class RequestForm(NamedTuple):
         """
         options = (f"- {option}" for option in self.options if self.kind == QUESTION)
         lines = (*self.lines, *options)
-        form = self._replace(lines=lines, options=(), effects=(), words="", is_multi_select=False)
+        form = self.replace(lines=lines, options=(), effects=(), words="", is_multi_select=False)
         if form.fits_size_limits:
             return form
         note = "This request is too long to show here in full."
         kept_text = "\n".join(lines)[: MAX_CHARS - len(note) - 1]
         lines = (note, *kept_text.split("\n"))
-        return form._replace(lines=lines, body_format="", body_start=0, action="", command="")
+        return form.replace(lines=lines, body_format="", body_start=0, action="", command="")
 
 
 def build_permission_form(

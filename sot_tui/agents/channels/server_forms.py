@@ -12,7 +12,7 @@ becomes the form "approve: make test". Its options send the decisions `accept`, 
 
 import shlex
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Any, NamedTuple
+from typing import Any
 
 from sot_tui.agents.channels import diffs, request_form
 from sot_tui.agents.channels.effects import ALLOW_LASTING, ALLOW_ONCE, DENY
@@ -28,6 +28,7 @@ from sot_tui.agents.channels.request_form import (
 )
 from sot_tui.agents.sessions.session import get_nested_value
 from sot_tui.agents.transcripts.summaries import wording
+from sot_tui.base.records import Record
 
 COMMAND = "item/commandExecution/requestApproval"
 EDIT = "item/fileChange/requestApproval"
@@ -44,7 +45,7 @@ _ORDINARY_FIELDS = frozenset({"command", "cwd", "reason"})
 """Any other field of a command or an edit, known or not, counts as a request for further rights."""
 
 
-class _CodexDialogOption(NamedTuple):
+class _CodexDialogOption(Record):
     """One option of Codex's dialog: its text, its kind of effect, and the result that is sent to the server for it."""
 
     label: str
@@ -90,7 +91,7 @@ def _build_permission_form(
     form = request_form.build_permission_form(
         subject, fields, results, lambda reason: ReplyToAgentRequest(refusal.result, reason)
     )
-    return form._replace(effects=tuple(option.effect for option in unique.values()))
+    return form.replace(effects=tuple(option.effect for option in unique.values()))
 
 
 def _build_deny_only_request_form(
@@ -128,7 +129,7 @@ def _build_command_approval_form(fields: Mapping[str, Any], decisions: Sequence[
         )
     form = _build_permission_form("this command", {"command": None, **fields}, [*known, _CANCEL], _DECLINE)
     is_command = bool(command) and "kind" not in fields  # another kind is, for example, input for a running command
-    return form._replace(
+    return form.replace(
         title=f"approve: {command}" if command else form.title,
         action="command" if is_command else "",
         command=command if is_command else "",
@@ -179,7 +180,7 @@ def _build_file_edit_form(fields: Mapping[str, Any], changes: Sequence[Any], fol
     label = "Yes, and don't ask again for these files in this session"
     options = [_ACCEPT, _CodexDialogOption(label, ALLOW_LASTING, {"decision": "acceptForSession"}), _CANCEL]
     form = _build_permission_form("these edits", {"files": ", ".join(paths), **fields}, options, _DECLINE)
-    return form._replace(
+    return form.replace(
         lines=(*form.lines, *(line for change in changes for line in _format_change_as_diff(change))),
         body_format="diff",
         body_start=len(form.lines),
@@ -232,7 +233,7 @@ def _build_extra_permissions_form(fields: Mapping[str, Any]) -> RequestForm:
         _CodexDialogOption("Yes, for this session", ALLOW_LASTING, {**turn, "scope": "session"}),
     ]
     form = _build_permission_form("more rights", fields, options, _CodexDialogOption(NO, DENY, {"permissions": {}}))
-    return form._replace(folder=string_or_empty(fields.get("cwd")), escalates=True)
+    return form.replace(folder=string_or_empty(fields.get("cwd")), escalates=True)
 
 
 def _build_mcp_input_form(fields: Mapping[str, Any]) -> RequestForm:

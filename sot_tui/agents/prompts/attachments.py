@@ -11,12 +11,13 @@ import re
 from binascii import a2b_base64, b2a_base64
 from collections.abc import Collection, Mapping
 from contextlib import suppress
-from typing import NamedTuple, NoReturn
+from typing import NoReturn
 lazy import hashlib
 
 from sot_tui.agents.prompts.syntax import FILE, IMAGE, Attachment, format_mention, list_attachments
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.records import Record
 from sot_tui.base.task_text import ATTACHMENT_TAG
 lazy from sot_tui.base.disk import Disk
 
@@ -37,7 +38,7 @@ _RELEASED_AT = 0
 _RECALL_FILE = "recent-prompts.json"
 
 
-class AttachmentPart(NamedTuple):
+class AttachmentPart(Record):
     """A piece of a copy on its way to another machine."""
 
     tag: str
@@ -48,7 +49,7 @@ class AttachmentPart(NamedTuple):
     """Of the whole file."""
 
 
-class ExpandedPrompt(NamedTuple):
+class ExpandedPrompt(Record):
     """A prompt in the form that an agent takes. There is one text before each image, and one after the last."""
 
     texts: tuple[str, ...]

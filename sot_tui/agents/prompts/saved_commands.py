@@ -6,10 +6,10 @@ import re
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from itertools import islice
-from typing import NamedTuple
 
 from sot_tui.agents import claude, codex
 from sot_tui.base.disk import Disk, read_first_bytes
+from sot_tui.base.records import Record
 
 _FILES_LIMIT = 500
 _HEAD_BYTES = 4096
@@ -17,7 +17,7 @@ _COMMAND_FILES = ("commands/*.md", "commands/*/*.md", "commands/*/*/*.md")
 _SKILL_FILES = "skills/*/SKILL.md"
 
 
-class _CommandSources(NamedTuple):
+class _CommandSources(Record):
     prefix: str
     folders: tuple[str, ...]
     """Relative to the project. The agent's config folder is searched as well."""
@@ -51,7 +51,7 @@ _SOURCES = {
 }
 
 
-class CommandFolders(NamedTuple):
+class CommandFolders(Record):
     work: str
     config: str
     home: str

@@ -4,8 +4,8 @@ An attachment is a tag such as `[Image shot.png 3fa9c2d1e0b4]`, so whatever stor
 """
 
 import re
-from typing import NamedTuple
 
+from sot_tui.base.records import Record
 from sot_tui.base.task_text import ATTACHMENT_TAG
 
 IMAGE = "Image"
@@ -22,7 +22,7 @@ _IMAGE_NAME_AT_LINE_END = re.compile(r"""(?im)\.(?:png|jpe?g|gif|webp)['"]?\s*$"
 _EXIT_WORDS = frozenset({"exit", "quit", ":q", ":q!", ":wq", ":wq!"})
 
 
-class Attachment(NamedTuple):
+class Attachment(Record):
     """A stored file that a prompt refers to by a tag: `[kind name digest]`."""
 
     kind: str

@@ -8,12 +8,12 @@ import os
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from glob import glob
-from typing import NamedTuple
 
 from sot_tui.base import paths
+from sot_tui.base.records import Record
 
 
-class _Store(NamedTuple):
+class _Store(Record):
     """A folder in which a tool keeps downloads that it cannot do without."""
 
     name: str

@@ -7,11 +7,11 @@ may give access to the control socket or the message folder.
 
 import os
 from collections.abc import Mapping, Sequence
-from typing import NamedTuple
 
 from sot_tui.agents import arguments
 from sot_tui.base import runner
 from sot_tui.base.errors import RefusedError, describe_error
+from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
 lazy from sot_tui.agents.definition import AgentDefinition, Argv
 
@@ -20,7 +20,7 @@ SANDBOX_VARIABLE = "SOT_TUI_SANDBOX"
 _TRIAL_SECS = 30.0
 
 
-class SandboxPlace(NamedTuple):
+class SandboxPlace(Record):
     """Where an agent is about to start."""
 
     root: str

@@ -102,15 +102,15 @@ def read_sessions(
             path, summary = transcripts.read_transcript(folder, session) or ("", None)
             if summary:
                 if copies[session.id] > 1:  # a tool call in a shared transcript may be the other terminal's
-                    summary = summary._replace(calls=())
-                session = _apply_transcript_summary(session._replace(transcript=path), summary, started_at)
+                    summary = summary.replace(calls=())
+                session = _apply_transcript_summary(session.replace(transcript=path), summary, started_at)
             # The file says `waiting` for a menu that the user opened, too. A menu is not a request to answer.
             if session.report.summary == claude.TABLE.vague and _was_dialog_opened_by_user(
                 files, folder, session, summary, started_at
             ):
                 is_working = summary is not None and summary.turn == WORKING and summary.since >= int(started_at)
-                menu = session.report._replace(state=WORKING if is_working else IDLE, summary="", kind=MENU)
-                session = session._replace(report=menu)
+                menu = session.report.replace(state=WORKING if is_working else IDLE, summary="", kind=MENU)
+                session = session.replace(report=menu)
         yield session
 
 
@@ -127,11 +127,11 @@ def _read_running_sessions(
         session, domain, start, started_at = written
         # A pid from another machine or container says nothing here, so the session is listed without one.
         if not is_ours(domain):
-            yield session._replace(elsewhere=True, attach="", place=""), started_at
+            yield session.replace(elsewhere=True, attach="", place=""), started_at
         elif procs.read_process_status(pid) is None:
             continue  # it has exited. Until it is reaped, its start time would still match
         elif _process_start_times_match(procs.read_process_start_time(pid), start):
-            yield session._replace(pid=pid), started_at
+            yield session.replace(pid=pid), started_at
 
 
 def _add_usage_to_session(files: CachedFileReader, session: Session, usage_dir: str, started_at: float) -> Session:
@@ -143,8 +143,8 @@ def _add_usage_to_session(files: CachedFileReader, session: Session, usage_dir: 
     written = files.get_cached_mtime(f"{usage_dir}/{session.id}")
     if session_id != session.id or written < int(started_at):
         return session
-    windows = tuple(window._replace(at=written) for window in usage.windows)
-    return session._replace(usage=usage._replace(at=written, windows=windows))
+    windows = tuple(window.replace(at=written) for window in usage.windows)
+    return session.replace(usage=usage.replace(at=written, windows=windows))
 
 
 def _apply_transcript_summary(session: Session, summary: ConversationSummary, started_at: float) -> Session:
@@ -157,15 +157,15 @@ def _apply_transcript_summary(session: Session, summary: ConversationSummary, st
     # A usage limit may open a dialog, so the session file need not say `idle`.
     is_in_limit_dialog = is_limit and report.summary == claude.TABLE.vague
     if summary.turn == ERROR and (report.state == IDLE or is_in_limit_dialog):
-        usage = session.usage._replace(
+        usage = session.usage.replace(
             refused_until=summary.limit_resets if is_limit else 0.0, continues_at_reset=summary.continues_at_reset
         )
-        return session._replace(report=StatusReport(ERROR, summary.error, FILE, summary.since), usage=usage)
+        return session.replace(report=StatusReport(ERROR, summary.error, FILE, summary.since), usage=usage)
     # With several calls, any one could be the blocked one.
     if report.state == BLOCKED and report.kind and len(summary.calls) == 1:
         call = summary.calls[0]
         if bool(call.question) == (report.kind == "question"):
-            return session._replace(report=report._replace(summary=call.question or f"approve: {call.subject}"))
+            return session.replace(report=report.replace(summary=call.question or f"approve: {call.subject}"))
     return session
 
 
@@ -234,7 +234,7 @@ def add_command_awaiting_approval(report: StatusReport, screen: str) -> StatusRe
     if match is None:
         return report
     command = " ".join(line.strip().removeprefix("│ ") for line in match["command"].split("\n"))
-    return report._replace(summary=wording.to_one_line(f"approve{match['asker'] or ''}: {command}"))
+    return report.replace(summary=wording.to_one_line(f"approve{match['asker'] or ''}: {command}"))
 
 
 def read_session_status(files: CachedFileReader, folder: str, pid: int) -> StatusReport:
@@ -265,10 +265,10 @@ def _parse_session_file(data: bytes) -> _ParsedClaudeSessionFile | None:
         return None
     # The other source, `derived`, is the folder's name with a random suffix, which makes a poor title.
     if get_nested_text(fields, "nameSource") in {"user", "auto"}:
-        session = session._replace(title=wording.to_one_line(name, wording.TITLE_CHARS))
+        session = session.replace(title=wording.to_one_line(name, wording.TITLE_CHARS))
     if get_nested_text(fields, "kind") == "bg":
         command = f"attach {job}" if conversations.is_valid_conversation_id(job) else "agents"
-        session = session._replace(place="the background", attach=f"{claude.TABLE.program} {command}")
+        session = session.replace(place="the background", attach=f"{claude.TABLE.program} {command}")
     return _ParsedClaudeSessionFile(
         session=session,
         pid_domain=get_nested_text(fields, "pidDomain"),

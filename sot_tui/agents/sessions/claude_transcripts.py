@@ -19,7 +19,7 @@ They start a turn, open the call `make test`, close it, and end the turn as `DON
 import os
 import re
 from contextlib import suppress
-from typing import Any, NamedTuple
+from typing import Any
 
 from sot_tui.agents import claude, conversations
 from sot_tui.agents.channels.request_form import list_or_empty
@@ -37,6 +37,7 @@ from sot_tui.agents.transcripts.summaries.summary import (
     WakeUp,
     parse_record_timestamp,
 )
+from sot_tui.base.records import Record
 lazy from sot_tui.agents.transcripts.summaries.follower import TranscriptFollower
 
 _LONGEST_PROJECT = 200
@@ -46,7 +47,7 @@ _NO_TURN = ("<command-", "<local-command-", "<bash-", "/")
 """Prefixes of slash command and `!` command records. If one starts a turn, the agent's next record shows that."""
 
 
-class _TranscriptSearchResult(NamedTuple):
+class _TranscriptSearchResult(Record):
     """The cached outcome of searching all projects for a session's transcript. `path` is None if none was found."""
 
     path: str | None
@@ -135,10 +136,10 @@ def _apply_system_record(summary: ConversationSummary, record: dict[str, Any]) -
     if record.get("subtype") == "scheduled_task_fire":  # it does not say which, and a timer can fire early
         later = sorted(summary.wake_ups, key=lambda timer: timer.due_at)
         is_due = later and later[0].due_at < parse_record_timestamp(record) + _EARLY_FIRE_SECS
-        return summary._replace(wake_ups=tuple(later[1:])) if is_due else summary
+        return summary.replace(wake_ups=tuple(later[1:])) if is_due else summary
     notice = get_nested_text(record, "content")
     if notice.startswith(("Usage limit reached", "Automatic continue")):  # the latter: cancelled, stopped or turned off
-        return summary._replace(continues_at_reset="set to continue automatically" in notice)
+        return summary.replace(continues_at_reset="set to continue automatically" in notice)
     return summary
 
 
@@ -189,7 +190,7 @@ def _apply_assistant_record(summary: ConversationSummary, record: dict[str, Any]
     now = parse_record_timestamp(record)
     message = "\n".join(events.extract_message_texts(content))
     if record.get("isApiErrorMessage"):
-        return summary.with_turn_failed(get_nested_text(message), now)._replace(
+        return summary.with_turn_failed(get_nested_text(message), now).replace(
             limit_resets=parse_timestamp(get_nested_value(record, "quotaLimits", "resetsAt"))
         )
     # Claude Code wrote this message itself. It is not the model's answer.

@@ -14,11 +14,11 @@ def merge_with_log(server: CodexClient, served: Session, logged: Session | None)
     """
     if logged is None:
         return served
-    report = served.report._replace(parts=(*logged.report.parts, *served.report.parts))
+    report = served.report.replace(parts=(*logged.report.parts, *served.report.parts))
     activity = "" if report.state == IDLE else logged.activity
     if report.state == WORKING and activity == RUNNING_SCRIPT:
         activity = server.describe_running_commands(served.id) or activity
-    served = served._replace(
+    served = served.replace(
         report=report,
         usage=logged.usage,
         transcript=logged.transcript,
@@ -39,14 +39,14 @@ def merge_with_log(server: CodexClient, served: Session, logged: Session | None)
     if report.state == IDLE:
         # Only the log tells how the turn ended, for example that it was interrupted.
         kind = logged.report.kind if logged.report.state == IDLE else ""
-        return served._replace(report=report._replace(kind=kind))
+        return served.replace(report=report.replace(kind=kind))
     # The server says that the thread waits, and the log's unfinished call says for what.
     if report.state == BLOCKED and logged.report.unsure and logged.report.summary:
-        return served._replace(report=report._replace(summary=f"approve: {logged.report.summary}"))
+        return served.replace(report=report.replace(summary=f"approve: {logged.report.summary}"))
     # A script does not tell that, but the server's request does.
     request = next((request for request in server.requests.values() if request.thread == served.id), None)
     if report.state == BLOCKED and request:
-        return served._replace(report=report._replace(summary=wording.to_one_line(request.form.title)))
+        return served.replace(report=report.replace(summary=wording.to_one_line(request.form.title)))
     if logged.report.state == report.state:
-        return served._replace(report=report._replace(summary=logged.report.summary))
+        return served.replace(report=report.replace(summary=logged.report.summary))
     return served

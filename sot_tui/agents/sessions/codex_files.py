@@ -10,7 +10,6 @@ recorded anywhere.
 import errno
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
-from typing import NamedTuple
 
 from sot_tui.agents import codex, conversations
 from sot_tui.agents.adapters.interface import ProposedPlan
@@ -31,6 +30,7 @@ from sot_tui.agents.sessions.session import (
 from sot_tui.agents.transcripts.summaries import codex_log, wording
 from sot_tui.agents.transcripts.summaries.summary import EMPTY
 from sot_tui.base import processes
+from sot_tui.base.records import Record
 lazy from sot_tui.agents.transcripts.summaries.follower import TranscriptFollower
 lazy from sot_tui.base.disk import Disk
 
@@ -38,7 +38,7 @@ FOLDER = codex.LOCKS
 QUESTION = "Implement this plan?"
 
 
-class _LogHeader(NamedTuple):
+class _LogHeader(Record):
     folder: str
     is_subagent: bool
     main_thread: str
@@ -99,13 +99,13 @@ class CodexThreadReader:
             )
             session = self._fill_session_from_log(session, opened, now)
             if not header.is_subagent:
-                sessions.append(session._replace(questions=codex_questions.read_open_questions(log)))
+                sessions.append(session.replace(questions=codex_questions.read_open_questions(log)))
             elif session.report.state == WORKING:
                 task = BackgroundTask(thread, WORKING, f"sub-agent {header.task_name}", session.turn_started)
                 subagents.setdefault(header.main_thread, []).append(task)
         for session in sessions:
             parts = tuple(subagents.get(session.id, ()))[:PARTS_LIMIT]
-            yield session._replace(report=session.report._replace(parts=parts))
+            yield session.replace(report=session.report.replace(parts=parts))
 
     def _fill_session_from_log(self, session: Session, opened: float, now: float) -> Session:
         started_at = drop_future_start(opened, now)
@@ -116,7 +116,7 @@ class CodexThreadReader:
             report = StatusReport(IDLE, "", FILE, opened)
         summary = summary or EMPTY
         title = wording.to_one_line(session.name, wording.TITLE_CHARS)
-        session = session._replace(report=report, usage=summary.usage, title=title)
+        session = session.replace(report=report, usage=summary.usage, title=title)
         return summary.fill_session_from_summary(session, started_at - 1)
 
     def _find_log(self, thread: str) -> str:

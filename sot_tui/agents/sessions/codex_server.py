@@ -113,10 +113,10 @@ class CodexClient:
             current = _thread_to_session(thread)
             if current is not None and previous is not None:
                 since = previous.report.since if previous.report.state == current.report.state else self._clock.now()
-                current = current._replace(report=current.report._replace(since=since))
+                current = current.replace(report=current.report.replace(since=since))
             if current is not None:
                 parts = self._fetch_commands(thread_id) if current.report.state == IDLE else ()
-                self._threads[thread_id] = current._replace(report=current.report._replace(parts=parts))
+                self._threads[thread_id] = current.replace(report=current.report.replace(parts=parts))
             self._update_thread_subscription(thread_id, thread)
         return list(self._threads.values())
 

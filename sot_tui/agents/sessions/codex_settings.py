@@ -2,13 +2,14 @@
 
 from collections.abc import Iterable
 from contextlib import suppress
-from typing import Any, NamedTuple
+from typing import Any
 
 from sot_tui.agents.channels.request_form import list_or_empty
 from sot_tui.agents.sessions.session import get_nested_text, get_nested_value, parse_timestamp, search_log_backwards
 from sot_tui.agents.sessions.websocket import WebSocket
 from sot_tui.base.clock import SystemClock
 from sot_tui.base.jsonline import get_str
+from sot_tui.base.records import Record
 
 _TIMEOUT_SECS = 30.0
 """Only a call of a tool waits for it. On a busy machine, giving up early would turn a message into a question."""
@@ -17,7 +18,7 @@ _SANDBOXES = frozenset({*_READ_ONLY, "workspaceWrite", "workspace-write"})
 """Each as the server and as the log spell it."""
 
 
-class ThreadMode(NamedTuple):
+class ThreadMode(Record):
     sandbox: str
     approval_policy: str
     is_planning: bool

@@ -44,7 +44,7 @@ def find_started_call(summary: ConversationSummary, record: dict[str, Any], now:
             shell = re.search(_SHELL_GOES_ON, _get_result_end(data))
             call_id = get_nested_text(data, "toolCallId")
             call = next((call for call in summary.calls if call.id == call_id), None)
-            return call._replace(id=SHELL + shell[1]) if shell and call else None
+            return call.replace(id=SHELL + shell[1]) if shell and call else None
         case _:
             return None
 

@@ -58,11 +58,11 @@ def read_sessions(
             )
             summary = logs.read_summary(log, FORMAT)
             if summary is None:  # there is no log before the first prompt
-                yield session._replace(report=StatusReport(IDLE, "", FILE))
+                yield session.replace(report=StatusReport(IDLE, "", FILE))
             else:
                 report = summary.to_status_report(hides_approvals=False)
-                report = report._replace(parts=copilot_background.list_background_tasks(summary))
-                yield summary.fill_session_from_summary(session._replace(report=report, transcript=log), 0.0)
+                report = report.replace(parts=copilot_background.list_background_tasks(summary))
+                yield summary.fill_session_from_summary(session.replace(report=report, transcript=log), 0.0)
 
 
 def _is_copilot_process(procs: ProcessInfoProvider, pid: int) -> bool:
@@ -84,11 +84,11 @@ def _add_record_to_summary(summary: ConversationSummary, record: dict[str, Any])
     data = record.get("data")
     now = parse_record_timestamp(record)
     background = {call.id: call for call in summary.calls if copilot_background.is_background_call(call)}
-    own = summary._replace(calls=tuple(call for call in summary.calls if call.id not in background))
+    own = summary.replace(calls=tuple(call for call in summary.calls if call.id not in background))
 
     ended = background.pop(copilot_background.find_ended_call_id(summary, record), None)
     if ended and kind == "system.notification" and own.turn != WORKING:
-        own = own.with_turn_started(now)._replace(is_notified_turn=True)
+        own = own.with_turn_started(now).replace(is_notified_turn=True)
     if started := copilot_background.find_started_call(summary, record, now):
         background.setdefault(started.id, started)
 
@@ -100,7 +100,7 @@ def _add_record_to_summary(summary: ConversationSummary, record: dict[str, Any])
         background[request.id] = request
 
     has_stopped = own.turn != summary.turn and own.turn in {"", INTERRUPTED}
-    return own if has_stopped else own._replace(calls=(*background.values(), *own.calls))
+    return own if has_stopped else own.replace(calls=(*background.values(), *own.calls))
 
 
 def _is_refusal_that_stops(kind: str, data: object) -> bool:
@@ -110,7 +110,7 @@ def _is_refusal_that_stops(kind: str, data: object) -> bool:
 def _apply_own_event(summary: ConversationSummary, kind: str, data: object, now: float) -> ConversationSummary:
     match kind:
         case "session.start" | "session.resume":
-            return summary._replace(turn="", since=now, calls=())
+            return summary.replace(turn="", since=now, calls=())
         case "user.message":
             return summary.with_turn_started(now).with_user_message(
                 events.extract_message_texts(get_nested_value(data, "content"))

@@ -8,7 +8,6 @@ the user's additional accounts, and those of running agents that have the same `
 import os
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
-from typing import NamedTuple
 
 from sot_tui.agents import catalog, claude, codex, copilot
 from sot_tui.agents.channels import mail_signals
@@ -28,6 +27,7 @@ from sot_tui.agents.sessions.linked_worktrees import find_linked_worktree
 from sot_tui.agents.sessions.session import BY_SIGNAL_FILE, MENU, REVIEW_COPIES, CachedFileReader, Session
 from sot_tui.agents.transcripts.summaries.follower import TranscriptFollower
 from sot_tui.base import paths, processes, user_input
+from sot_tui.base.records import Record
 lazy from sot_tui.agents.sessions.codex_server import CodexClient
 lazy from sot_tui.comm.home import CommHome
 
@@ -45,7 +45,7 @@ THREAD_CLOSE_SECS = 70.0
 _AGENTS_WITH_SESSION_FILES = {definition.key: definition for definition in (claude.TABLE, codex.TABLE, copilot.TABLE)}
 
 
-class _ProcessTerminalLocation(NamedTuple):
+class _ProcessTerminalLocation(Record):
     """Where a session's process runs: its terminal device, and its tmux pane or our terminal, if any."""
 
     ancestors: tuple[int, ...]
@@ -56,7 +56,7 @@ class _ProcessTerminalLocation(NamedTuple):
     row: str
 
 
-class _ThreadCount(NamedTuple):
+class _ThreadCount(Record):
     """The open Codex threads of a process or working folder, its number of terminals, and when either last changed."""
 
     threads: frozenset[str]
@@ -182,7 +182,7 @@ class SessionScanner:
         if not any(session.finished for session in top_level):
             return top_level
         seen = seen_turns.read_seen_turns(self._home, self._environ)
-        return [session._replace(unseen=True) if seen.has_unseen_turn(session) else session for session in top_level]
+        return [session.replace(unseen=True) if seen.has_unseen_turn(session) else session for session in top_level]
 
     def _read_all_sessions(self) -> list[Session]:
         """Read the sessions of all agents. Also update `watched_folders`, `servers` and `error`."""
@@ -200,7 +200,7 @@ class SessionScanner:
             account = "" if folder in self._default_folders else folder
             with self._reporting_errors(folder):
                 in_folder = readers[agent](folder)
-                sessions += (session._replace(account=account) if account else session for session in in_folder)
+                sessions += (session.replace(account=account) if account else session for session in in_folder)
         inferred = list(self._inferred_reader.read_sessions(self._inferred_processes.values(), self._reporting_errors))
         self.watched_folders |= {os.path.dirname(session.transcript) for session in inferred}
         sessions += inferred
@@ -244,7 +244,7 @@ class SessionScanner:
 
     def _add_worktree_to_session(self, session: Session) -> Session:
         worktree = "" if session.elsewhere else self._worktrees[session.folder]
-        return session._replace(worktree=worktree) if worktree else session
+        return session.replace(worktree=worktree) if worktree else session
 
     def _add_terminal_location_to_session(self, session: Session) -> Session:
         """Add to a session where it runs and how it can be notified of mail.
@@ -252,13 +252,13 @@ class SessionScanner:
         It runs in a sot-tui terminal, a tmux pane or some other terminal.
         """
         location = self._locations[session.id, session.pid]
-        session = session._replace(row=location.row, channel=self._choose_mail_channel(session))
+        session = session.replace(row=location.row, channel=self._choose_mail_channel(session))
         # A session that must be attached to runs in the background. Its terminal is hidden, and the tmux variables in
         # its environment are those of its parent.
         if session.attach:
             return session
         place = "" if location.row else location.terminal
-        session = session._replace(terminal=location.terminal, pane=location.pane, place=place, tmux_socket="")
+        session = session.replace(terminal=location.terminal, pane=location.pane, place=place, tmux_socket="")
         has_tmux_variables = bool(location.tmux_socket and location.pane)
         if location.row or not has_tmux_variables:
             return session
@@ -266,13 +266,13 @@ class SessionScanner:
         if tmux_pane is None:
             return session
         if tmux_pane.terminal != location.terminal:  # it runs in another terminal that was launched from that pane
-            return session._replace(pane="")
+            return session.replace(pane="")
         report = session.report
         if claude_files.DIALOGS.get(report.summary) == "permission":
             # The session file says only that a permission is asked for. The pane's screen shows the command.
             screen = tmux_panes.capture_pane_text(location.tmux_socket, location.pane, self._environ)
             report = claude_files.add_command_awaiting_approval(report, screen)
-        return session._replace(report=report, place=f"tmux {tmux_pane.window}", tmux_socket=location.tmux_socket)
+        return session.replace(report=report, place=f"tmux {tmux_pane.window}", tmux_socket=location.tmux_socket)
 
     def _choose_mail_channel(self, session: Session) -> str:
         """Return how to notify a session of mail: as its reader found, or else by its signal file if it has one."""
@@ -305,7 +305,7 @@ class SessionScanner:
         if not may_have_commands or not session.pid:
             return session
         commands = self._commands.find_background_commands(session.pid, report.since)
-        return session._replace(report=report._replace(parts=commands)) if commands else session
+        return session.replace(report=report.replace(parts=commands)) if commands else session
 
     def _read_copilot_sessions(self, folder: str) -> Iterable[Session]:
         sessions = list(copilot_files.read_sessions(self._files, self._logs, self._home.procs, folder))
@@ -342,7 +342,7 @@ class SessionScanner:
         for socket, pid in private_servers.items():
             argv_by_pid[pid] = processes.read_arguments_or_process_name(pid)
             private_sessions = self._fetch_codex_server_sessions(socket, held)
-            held |= {session.id: session._replace(pid=pid) for session in private_sessions}
+            held |= {session.id: session.replace(pid=pid) for session in private_sessions}
 
         # A client keeps the locks of threads that it has left. So of each process's threads, the last in this order is
         # taken: one that waits for the user, or else the one that was opened or changed last.
@@ -355,7 +355,7 @@ class SessionScanner:
         for pid, session in by_pid.items():
             thread_ids = [other.id for other in held.values() if other.pid == pid]
             maybe_left = self._may_have_left_codex_thread(session, (folder, pid), thread_ids, terminals=1)
-            by_pid[pid] = session._replace(maybe_left=maybe_left)
+            by_pid[pid] = session.replace(maybe_left=maybe_left)
 
         with_clients = [self._add_codex_client_pid(folder, session, served, by_pid) for session in served]
         self._forget_unused_thread_counts(folder, owners={*by_pid, *(session.folder for session in served)})
@@ -447,7 +447,7 @@ class SessionScanner:
         else:
             is_displayed = False
         pid = min(clients) if is_displayed else 0
-        return session._replace(pid=pid, maybe_left=maybe_left)
+        return session.replace(pid=pid, maybe_left=maybe_left)
 
     def _find_shared_server_clients(self, folder: str, session: Session, known_pids: Iterable[int]) -> list[int]:
         """Return a pid for each terminal in which a client of the shared Codex server runs in the session's folder.

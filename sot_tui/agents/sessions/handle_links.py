@@ -11,12 +11,14 @@ agent asked its last question in a dialog or at the end of a turn.
 import os
 from collections.abc import Mapping
 from contextlib import suppress
-from typing import NamedTuple
+
+from msgspec.structs import asdict
 
 from sot_tui.agents import catalog, codex, conversations
 from sot_tui.base import paths, processes
 from sot_tui.base.json_file import JsonFile, stored_as
 from sot_tui.base.process_proof import UNREADABLE_FIELD
+from sot_tui.base.records import Record
 from sot_tui.comm import names
 lazy from sot_tui.comm.home import CommHome
 
@@ -25,7 +27,7 @@ QUESTION_CHARS = 200
 """The length of the prefix by which a question is recognised."""
 
 
-class HandleSessionLink(NamedTuple):
+class HandleSessionLink(Record):
     """The agent session and process that use a mail address."""
 
     session: str = ""
@@ -42,7 +44,7 @@ class HandleSessionLink(NamedTuple):
     """The start of a declared wait after which the user has prompted the agent. The registry keeps such a wait."""
 
 
-class _StoredLink(NamedTuple):
+class _StoredLink(Record):
     """The contents of a link file. Fields that `HandleSessionLink` also has mean the same here."""
 
     home: str = ""
@@ -102,13 +104,13 @@ def link_handle_to_session(
 def set_answered_wait(home: CommHome, environ: Mapping[str, str], handle: str, wait: str | None) -> None:
     """Record the declared wait that a prompt of the user's has answered. Pass None when the agent declares one anew."""
     previous = _read_link(home, environ, handle)
-    link = previous._replace(answered_wait=None if wait is None else wait[:QUESTION_CHARS])
+    link = previous.replace(answered_wait=None if wait is None else wait[:QUESTION_CHARS])
     if link != previous and previous.home:
         _write_link(home, environ, handle, link)
 
 
 def _write_link(home: CommHome, environ: Mapping[str, str], handle: str, link: _StoredLink) -> None:
-    fields = link._asdict()
+    fields = asdict(link)
     if not link.worktree:
         del fields["worktree"]
     if link.answered_wait is None:
@@ -200,7 +202,7 @@ def read_address_to_session_links(
         if link.gone or not link.session:
             session = _read_row_conversation_id(home, environ, row)
             if session:
-                links[handle] = link._replace(session=session)
+                links[handle] = link.replace(session=session)
     return links
 
 
@@ -230,7 +232,7 @@ def _open_link_file(home: CommHome, environ: Mapping[str, str], handle: str) -> 
 
 def _read_link(home: CommHome, environ: Mapping[str, str], handle: str) -> _StoredLink:
     link = _open_link_file(home, environ, handle).read_or_default(stored_as(_StoredLink), _StoredLink())
-    return link if 0 <= link.pid < 1 << 31 else link._replace(pid=0)
+    return link if 0 <= link.pid < 1 << 31 else link.replace(pid=0)
 
 
 def find_ancestor_agent(pid: int) -> tuple[int, str]:

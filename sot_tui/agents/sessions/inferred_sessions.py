@@ -12,7 +12,6 @@ import os
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, closing, nullcontext, suppress
-from typing import NamedTuple
 lazy import sqlite3
 lazy from urllib.parse import quote
 
@@ -28,6 +27,7 @@ from sot_tui.agents.sessions.session import (
 from sot_tui.agents.transcripts.summaries import gemini_log, opencode_log, pi_log
 from sot_tui.base import paths, processes
 from sot_tui.base.disk import read_first_bytes
+from sot_tui.base.records import Record
 lazy from sot_tui.agents.definition import AgentDefinition
 lazy from sot_tui.agents.transcripts.summaries.follower import TranscriptFollower
 lazy from sot_tui.agents.transcripts.summaries.summary import ConversationSummary
@@ -46,7 +46,7 @@ _SESSIONS = """SELECT id, time_created, max(time_updated, ifnull(time_busy, 0), 
 FROM session_v2 WHERE directory = ? AND parent_id IS NULL ORDER BY written DESC LIMIT 16"""
 
 
-class InteractiveAgentProcess(NamedTuple):
+class InteractiveAgentProcess(Record):
     """A running interactive Gemini CLI, pi or opencode process."""
 
     pid: int
@@ -58,7 +58,7 @@ class InteractiveAgentProcess(NamedTuple):
     argv: tuple[str, ...]
 
 
-class StoredConversation(NamedTuple):
+class StoredConversation(Record):
     """A conversation found in an agent's log files or database, before it is known which process has it open."""
 
     id: str
@@ -239,7 +239,7 @@ class InferredSessionReader:
         if summary is None or not summary.turn or not conversations.is_valid_conversation_id(conversation.id):
             return None
         if is_gemini and summary.turn == DONE and self._home.clock.now() - summary.since < _GEMINI_CALLS_SECS:
-            summary = summary._replace(turn=WORKING)
+            summary = summary.replace(turn=WORKING)
         # The state was left by an earlier process.
         if summary.turn != DONE and 0 < summary.since < agent_process.started_at:
             summary = summary.with_turn_interrupted(agent_process.started_at)

@@ -1,11 +1,11 @@
 """Which finished turns the user has seen. Stored in `tui/seen.json`, so that it survives a restart."""
 
 from collections.abc import Mapping
-from typing import NamedTuple
 
 from sot_tui.agents.transcripts.summaries import endings
 from sot_tui.base import paths
 from sot_tui.base.json_file import JsonFile, stored_as
+from sot_tui.base.records import Record
 lazy from sot_tui.agents.sessions.session import Session
 lazy from sot_tui.comm.home import CommHome
 
@@ -15,7 +15,7 @@ FIRST_START_SECS = 600.0
 _MAX_SESSIONS = 1000
 
 
-class LastSeenTurnTimes(NamedTuple):
+class LastSeenTurnTimes(Record):
     """Cutoff times, one overall and one per session. A turn that ended before either counts as seen by the user."""
 
     before: float

@@ -4,13 +4,14 @@ import json
 import os
 from collections.abc import Callable, Iterator
 from contextlib import suppress
-from typing import Any, NamedTuple
+from typing import Any
 lazy import mmap
 
 from sot_tui.agents.report import NO_REPORT, TEXT_LIMIT, StatusReport
 from sot_tui.agents.sessions.usage import NO_USAGE, SessionUsage
 from sot_tui.base import clock
 from sot_tui.base.json_values import json_keys
+from sot_tui.base.records import Record
 lazy from sot_tui.base.disk import Disk
 
 READ_BYTES = 1 << 20
@@ -36,7 +37,7 @@ _MAX_TIMESTAMP = 1 << 35
 _MAX_PID = 1 << 22
 
 
-class AsyncQuestion(NamedTuple):
+class AsyncQuestion(Record):
     """A question or an urgent message for the user, after which the agent has worked on."""
 
     id: str
@@ -47,7 +48,7 @@ class AsyncQuestion(NamedTuple):
 
 
 @json_keys(channel="door")
-class Session(NamedTuple):
+class Session(Record):
     """An agent's open conversation, with its status and the terminal in which it runs."""
 
     agent: str

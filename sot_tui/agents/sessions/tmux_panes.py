@@ -1,17 +1,17 @@
 """Read-only queries to a tmux server for a pane's location, contents and focus."""
 
 from collections.abc import Mapping
-from typing import NamedTuple
 
 from sot_tui.base import runner
 from sot_tui.base.program import NO_PROGRAMS_VARIABLE
+from sot_tui.base.records import Record
 
 TIMEOUT_SECS = 2.0
 
 _PANE = "#{pane_id} #{pane_tty} #{?automatic-rename,#{session_name}:#{window_index},#{window_index}:#{window_name}}"
 
 
-class TmuxPane(NamedTuple):
+class TmuxPane(Record):
     terminal: str
     """Such as `pts/3`."""
     window: str

@@ -1,9 +1,9 @@
 """Ties a record about an agent's work, such as a check, a decision or a landing, to a turn."""
 
-from typing import NamedTuple
+from sot_tui.base.records import Record
 
 
-class TurnMark(NamedTuple):
+class TurnMark(Record):
     """A turn's place among the turns of its machine. A record keeps the mark of the last turn before it."""
 
     number: int | None = 0

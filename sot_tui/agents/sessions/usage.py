@@ -1,13 +1,13 @@
 """An agent's reported model, context usage and plan usage. No I/O. An unreported figure is None, never 0."""
 
-from typing import NamedTuple
+from sot_tui.base.records import Record
 
 FIVE_HOURS = 300
 WEEK = 10080
 """The usual lengths of rate-limit windows, in minutes."""
 
 
-class RateLimitWindow(NamedTuple):
+class RateLimitWindow(Record):
     """The usage within one rate-limit window of a plan, such as five hours or a week."""
 
     minutes: int
@@ -27,7 +27,7 @@ class RateLimitWindow(NamedTuple):
         return now < self.at + 60 * (self.minutes or FIVE_HOURS)
 
 
-class SessionUsage(NamedTuple):
+class SessionUsage(Record):
     """A session's latest model, context usage and plan usage."""
 
     model: str = ""

@@ -8,10 +8,11 @@ import json
 import os
 from collections.abc import Callable, Mapping
 from contextlib import suppress
-from typing import Any, NamedTuple
+from typing import Any
 
 from sot_tui.agents import arguments, catalog
 from sot_tui.base.disk import Disk
+from sot_tui.base.records import Record
 lazy from sot_tui.agents.definition import AgentDefinition, Argv
 lazy from sot_tui.comm.home import CommHome
 
@@ -27,7 +28,7 @@ _QWEN_SPELLINGS = f"{_QWEN_OPTION} --appendSystemPrompt"
 _WRAPPER_BYTES = 1 << 14
 
 
-class LaunchBriefing(NamedTuple):
+class LaunchBriefing(Record):
     """What briefs an agent at one start. The default does nothing."""
 
     files: Mapping[str, str] = {}
@@ -41,7 +42,7 @@ class LaunchBriefing(NamedTuple):
         return arguments.strip_options(definition, argv, self.replaced_options)
 
 
-class AgentLaunch(NamedTuple):
+class AgentLaunch(Record):
     """How an agent would start without its briefing."""
 
     definition: AgentDefinition
@@ -78,7 +79,7 @@ def plan_briefing(launch: AgentLaunch, brief: Callable[[], str]) -> LaunchBriefi
     briefing = plan(launch, text) if text else None
     if briefing is None:
         return LaunchBriefing()
-    return briefing._replace(files={**briefing.files, _TEXT_FILE: text})
+    return briefing.replace(files={**briefing.files, _TEXT_FILE: text})
 
 
 def write_briefing(home: CommHome, row_folder: str, briefing: LaunchBriefing) -> None:

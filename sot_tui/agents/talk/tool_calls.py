@@ -1,16 +1,16 @@
 """Checks the values that a model has given a tool, and turns them into the arguments of the tool's verb. No I/O."""
 
 from collections.abc import Mapping
-from typing import NamedTuple
 
 from sot_tui.agents.talk.tools import TOOLS, Parameter
 from sot_tui.base.errors import UsageError
+from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
 
 _NAME_CHARS = 40
 
 
-class ToolCall(NamedTuple):
+class ToolCall(Record):
     verb: str
     options: tuple[str, ...] = ()
     """Each as `--name=value`."""

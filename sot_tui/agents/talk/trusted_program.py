@@ -8,9 +8,9 @@ both: it is a script in our state folder that starts this installation with Pyth
 import os
 import sys
 from collections.abc import Iterable, Mapping, Sequence
-from typing import NamedTuple
 
 from sot_tui.base import paths, program
+from sot_tui.base.records import Record
 
 ISOLATED_PYTHON = (sys.executable, "-E", "-P")
 """Starts our Python so that neither its variables nor the current folder can add code.
@@ -28,7 +28,7 @@ _LOADER_VARIABLES = (
 _PACKAGE_FOLDER = os.path.dirname(os.path.dirname(os.path.abspath(program.__file__)))
 
 
-class WritableFolders(NamedTuple):
+class WritableFolders(Record):
     """The folders in which an agent can write without asking, with their links resolved."""
 
     own: tuple[str, ...]

@@ -2,10 +2,11 @@
 
 import re
 from collections.abc import Callable, Iterator
-from typing import Any, NamedTuple
+from typing import Any
 
 from sot_tui.agents.sessions.session import get_nested_value
 from sot_tui.agents.transcripts import senders, tags
+from sot_tui.base.records import Record
 from sot_tui.base.task_text import BRIEFING_START
 lazy from sot_tui.agents.definition import AgentDefinition
 
@@ -47,7 +48,7 @@ _NOT_TYPED = re.compile(
 """The start of text that is logged as a prompt although the user did not type it, such as `<system-reminder>`."""
 
 
-class TranscriptFormat(NamedTuple):
+class TranscriptFormat(Record):
     """Describes where one agent stores its transcripts and how to parse them."""
 
     table: AgentDefinition

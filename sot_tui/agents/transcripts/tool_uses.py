@@ -7,7 +7,7 @@ import errno
 import os
 from collections.abc import Iterator
 from glob import escape, glob
-from typing import Any, NamedTuple
+from typing import Any
 lazy from urllib.parse import unquote
 
 from sot_tui.agents import claude, codex
@@ -16,11 +16,12 @@ from sot_tui.agents.conversations import is_valid_conversation_id
 from sot_tui.agents.sessions.session import get_nested_text, get_nested_value, search_log_backwards
 from sot_tui.agents.transcripts import claude_records, codex_items, codex_records, events
 from sot_tui.base.jsonline import get_str
+from sot_tui.base.records import Record
 
 _PATH_KEYS = ("file_path", "notebook_path", "path")
 
 
-class ToolUse(NamedTuple):
+class ToolUse(Record):
     """A call that has ended, or a file that was attached to a prompt."""
 
     folder: str
@@ -48,7 +49,7 @@ def iter_tool_uses(agent: str, transcript: str, *, only_recent: bool) -> Iterato
             is_recent = at >= prompted_at
             if only_recent and at and not is_recent:
                 break
-            yield from (use._replace(is_recent=is_recent) for use in reader.parse(record))
+            yield from (use.replace(is_recent=is_recent) for use in reader.parse(record))
 
 
 def _get_path(arguments: object) -> str:
@@ -81,7 +82,7 @@ class _ClaudeReader:
                     # A refused edit says nothing about what it may read.
                     if result and not (result.was_blocked and tool.endswith(("Edit", "Write"))):
                         command = get_str(arguments, "command")
-                        yield result._replace(folder=folder, command=command, path=_get_path(arguments))
+                        yield result.replace(folder=folder, command=command, path=_get_path(arguments))
 
 
 class _CodexReader:

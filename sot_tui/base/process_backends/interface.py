@@ -4,11 +4,13 @@ Each raises ProcessLookupError if the process has exited, and another OSError if
 """
 
 from collections.abc import Iterable, Mapping
-from typing import NamedTuple, Protocol
+from typing import Protocol
 lazy import os
 
+from sot_tui.base.records import Record
 
-class ProcessStatus(NamedTuple):
+
+class ProcessStatus(Record):
     """The status of a running process, which the kernel shows even to other OS users."""
 
     parent: int

@@ -1,6 +1,6 @@
 """Parses /proc/locks, the kernel's table of file locks. Does no I/O."""
 
-from typing import NamedTuple
+from sot_tui.base.records import Record
 
 _FIELD_COUNT = 7
 """The fields after the entry number and waiter mark: kind, mode, access, pid, file, range start and range end."""
@@ -8,7 +8,7 @@ _FIELD_COUNT = 7
 _WAITER_MARK = "->"
 
 
-class KernelLockEntry(NamedTuple):
+class KernelLockEntry(Record):
     """One line of /proc/locks."""
 
     kind: str

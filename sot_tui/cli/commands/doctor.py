@@ -87,7 +87,7 @@ def main(argv: list[str]) -> int:
         if args.has_option("--try"):
             findings += _run_live_tests(home)
     findings = [
-        finding._replace(step=program.qualify_program_path_in_command(finding.step, os.environ)) for finding in findings
+        finding.replace(step=program.qualify_program_path_in_command(finding.step, os.environ)) for finding in findings
     ]
     if args.has_option("--json"):
         print_json(

@@ -11,13 +11,13 @@ mail.
 
 import os
 from collections.abc import Callable, Mapping
-from typing import NamedTuple
 lazy import gc
 
 from sot_tui.agents import catalog
 from sot_tui.base import options, paths, user_input
 from sot_tui.base.errors import ExitCode, SotError, StdoutWriteError
 from sot_tui.base.jsonline import encode_compact
+from sot_tui.base.records import Record
 from sot_tui.cli.shared.console import print_stderr, report_failure, write_stdout
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.hooks import hook_input
@@ -113,7 +113,7 @@ _WAKE_EXIT_CODE = 2
 """The exit code that makes the agent start a turn."""
 
 
-class _HookInvocation(NamedTuple):
+class _HookInvocation(Record):
     """One run of a hook: our name for the event, the agent's key, its input, and its session id made safe for files."""
 
     event: str
@@ -331,7 +331,7 @@ def _handle_hook_event(home: CommHome, call: _HookInvocation) -> bool:
             _notify_agent_of_new_mail(home, call)
         case "after-tool" | "tool-failed":
             signal_file.delete_flag_file(payload.tool_call_hash(os.environ))
-            _update_status_for_event(home, call._replace(event="heartbeat"))
+            _update_status_for_event(home, call.replace(event="heartbeat"))
             _notify_agent_of_new_mail(home, call)
         case _:
             continues = _update_status_for_event(home, call)
@@ -364,7 +364,7 @@ def _forward_permission_request(
     dialog = permission_hook.PermissionDialogWatcher(home, os.environ, definition, signal_file, call.input)
     if definition in catalog.PROTOCOL_AGENTS and call.event == "ask":
         _run_hook_action_reporting_errors(
-            call.event, lambda: _update_status_for_event(home, call._replace(event="permission"))
+            call.event, lambda: _update_status_for_event(home, call.replace(event="permission"))
         )
     permission_hook.forward_permission_request(home, engine_environ, dialog, write_stdout)
 
@@ -416,7 +416,7 @@ def _handle_session_event(home: CommHome, call: _HookInvocation) -> bool:
     is_protocol_stop_hook = call.event == "stop" and call.agent == catalog.DEFAULT.key
     may_be_foreign = has_shared_name and not is_protocol_stop_hook
     if may_be_foreign and handle_links.is_handle_used_by_other_agent(home, os.environ, caller.name):
-        caller = caller._replace(name="")  # this session has not joined
+        caller = caller.replace(name="")  # this session has not joined
     if call.event == "session-start":
         _greet_and_register_session(home, caller, call)
         _record_session_id_and_open_question(home, caller, call)

@@ -10,6 +10,8 @@ from functools import partial
 from typing import Any
 lazy from difflib import unified_diff
 
+from msgspec.structs import asdict
+
 from sot_tui.agents.catalog import WITH_HOOKS
 from sot_tui.agents.definition import HOOK, HookSpec
 from sot_tui.base import options, paths
@@ -272,7 +274,7 @@ def _print_status_json(home: CommHome, targets: list[InstallTarget], *, notify: 
                 current, agent, hook_settings.get_shell_quoted_executable_path(os.environ), notify=notify
             )
             status["hooks"] = len(hook_entries.list_hook_entries_to_install(current, agent, notify=notify))
-            status["missing"] = [entry._asdict() for entry in missing]
+            status["missing"] = [asdict(entry) for entry in missing]
             status["usage"] = status_line.is_status_line_installed(current)
             if usage and _lacks_status_line(target, current):
                 code = ExitCode.FAILED

@@ -8,6 +8,8 @@ import os
 import sys
 from typing import Any
 
+from msgspec.structs import asdict
+
 from sot_tui.base import about, config, options, paths
 from sot_tui.base.clock import format_age, read_env_seconds
 from sot_tui.base.errors import ExitCode
@@ -152,7 +154,7 @@ def _gather_machine_links(home: CommHome, host: str) -> dict[str, Any] | None:
     probe = probes.query_machine_links(home, host)
     if probe is None:
         return None
-    link_state = probe.standing._asdict() if probe.standing is not None else None
+    link_state = asdict(probe.standing) if probe.standing is not None else None
     return {
         "to": probe.concern.hub or None,
         "from": list(probe.concern.others),
@@ -184,7 +186,7 @@ def _gather_notifier_status(home: CommHome, settings: config.Config) -> dict[str
         "quiet_hours": status.quiet_hours or None,
         "quiet_now": status.quiet_now,
         "held": status.held,
-        "last": last._asdict() if last else None,
+        "last": asdict(last) if last else None,
         "serving": [
             {
                 "pid": process.pid,

@@ -37,7 +37,7 @@ def main(argv: list[str]) -> int:
     if caller.refusal:
         return report_failure(f"comm-leave.sh: {caller.refusal}")
     if not values and join_isolation.is_using_other_agents_handle(home, os.environ, caller):
-        caller = caller._replace(name="")
+        caller = caller.replace(name="")
     handle = handle_spelling.resolve_handle_spelling(home, caller.registry_snapshot, values.get("--name", caller.name))
     outcome = (
         joining.unregister_session(home, caller)

@@ -135,7 +135,7 @@ def _parse_input_and_send_push(
         event = hook.build_event_from_hook_payload(home, payload)
         frame = NotifyRequestFrame(event, settings.tmux_window_name(os.environ), options.dry_run)
         if not events.is_valid_metadata_string(frame.workspace, events.ID_BYTES):
-            frame = frame._replace(workspace="")  # a window name is untrusted; a bad one must not lose the push
+            frame = frame.replace(workspace="")  # a window name is untrusted; a bad one must not lose the push
     except events.InvalidNotifyEvent:
         print_stderr(f"{_PREFIX}: invalid event")
         return

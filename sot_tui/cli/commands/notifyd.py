@@ -79,7 +79,7 @@ def _run_push_server(home: CommHome, base: str, target: settings.PushTarget | No
         say=write_stdout,
         warn=print_stderr,
     )
-    channel = served.channel._replace(
+    channel = served.channel.replace(
         has_buttons=lambda event: _will_daemon_notify_about_dialog(home, target, event.session_id)
     )
     push_server = server.NotifyServer(channel, print_stderr, cancel=served.cancel)

@@ -101,7 +101,7 @@ def _print_next_page_of_messages(
         return report_failure(
             f"comm-poll: {home.state_folder} cannot be written, so this part will show again; use poll --all > FILE"
         )
-    return _advance_read_cursor(home, handle, batch._replace(lines=batch.lines[: page.entries]))
+    return _advance_read_cursor(home, handle, batch.replace(lines=batch.lines[: page.entries]))
 
 
 def _advance_read_cursor(home: CommHome, handle: str, batch: inbox.UnreadMessageBatch) -> ExitCode:

@@ -4,6 +4,8 @@ import os
 import time
 from contextlib import ExitStack
 
+from msgspec.structs import asdict
+
 from sot_tui.agents.prompts.prompt_file import read_prompt_file
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode, RefusedError, UsageError
@@ -106,7 +108,7 @@ def _send_prompt(
         stopped = engine.run_command("interrupt_turn", to=to)
         if not args.has_option("--json"):
             print_result(sanitize_line(stopped["sentence"]))
-    outcome = engine.run_command("send_prompt", to=to, text=text, attach=attach, when=when._asdict())
+    outcome = engine.run_command("send_prompt", to=to, text=text, attach=attach, when=asdict(when))
     message = outcome["sentence"]
     if when.kind:
         message += f", to be sent {format_condition(when, time.time())}"

@@ -74,7 +74,7 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
     error = args.error
     operands, agent_args = split_agent_arguments(argv, args)
     fields = {option.removeprefix("--"): value for option, value in values.items()}
-    fields = {name: value for name, value in fields.items() if name in spawning.SpawnRequest._fields}
+    fields = {name: value for name, value in fields.items() if name in spawning.SpawnRequest.__struct_fields__}
     if error or len(operands) > 1:
         return report_usage_error(USAGE, f"comm-spawn.sh: {error or 'one folder only'}")
     home = get_current_comm_home()

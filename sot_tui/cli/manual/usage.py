@@ -8,8 +8,8 @@ import ast
 import os
 import re
 from importlib import import_module
-from typing import NamedTuple
 
+from sot_tui.base.records import Record
 from sot_tui.cli import dispatch
 
 _OPTION = re.compile(r"(?<![\w-])(--?[a-z][a-z-]*)(?: ('[^']*'|@?\w[\w:.|-]*))?")
@@ -20,7 +20,7 @@ _SUBCOMMAND_CHOICES = re.compile(r"(?m)^([a-z-]+) \[([a-z|]+)\]")
 """A command with a choice of subcommands, such as `daemon [start|stop]`."""
 
 
-class SubcommandSyntax(NamedTuple):
+class SubcommandSyntax(Record):
     """The options, nested subcommands and placeholders that one `sot-tui` subcommand accepts."""
 
     options: dict[str, str]

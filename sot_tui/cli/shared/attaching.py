@@ -2,6 +2,8 @@
 
 import os
 
+from msgspec.structs import asdict
+
 from sot_tui.agents import catalog
 from sot_tui.agents.prompts import syntax
 from sot_tui.agents.prompts.attachments import AttachmentStore
@@ -63,7 +65,7 @@ def upload_attachments(engine: LocalEngineClient | RemoteDaemonConnection, text:
         print_stderr(f"note: {sanitize_line(report['sentence'])}")
     missing = report.get("missing")
     for part in _open_store().split_for_upload(text, missing if isinstance(missing, list) else ()):
-        engine.run_command("upload_attachment", part=part._asdict())
+        engine.run_command("upload_attachment", part=asdict(part))
     return True
 
 

@@ -14,7 +14,7 @@ def identify_caller(
     caller = session_identity.resolve_identity(home, os.environ, session_identity.get_working_folder(), rebind=rebind)
     print_identity_notes(caller, needs_address=needs_address)
     refusal = operators.explain_why_user_address_is_refused(home, caller.name, home.procs.pid())
-    return caller._replace(name="", refusal=refusal) if refusal else caller
+    return caller.replace(name="", refusal=refusal) if refusal else caller
 
 
 def print_identity_notes(caller: session_identity.SessionIdentity, *, needs_address: bool = True) -> None:

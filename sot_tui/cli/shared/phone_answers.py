@@ -3,6 +3,8 @@
 import os
 from contextlib import suppress
 
+from msgspec.structs import asdict
+
 from sot_tui.base import user_input
 from sot_tui.base.errors import ExitCode, RefusedError, UsageError
 from sot_tui.base.json_file import JsonFile
@@ -107,7 +109,7 @@ def _enable_phone_answers(home: CommHome, target: settings.PushTarget | None, *,
         raise RefusedError(
             f"the test notification was not delivered ({sender.explain_send_failure(sent)}); nothing was changed"
         )
-    JsonFile(home.disk, switch.get_phone_answer_settings_path(os.environ)).write(setting._asdict())
+    JsonFile(home.disk, switch.get_phone_answer_settings_path(os.environ)).write(asdict(setting))
     # A new entry in this log makes the daemon reload the setting.
     decision_log.log_engine_push_result(home, base, engine_pushes.TEST, notice, sent)
     print_result(warning)

@@ -167,9 +167,9 @@ class TextListing:
         unjoined = self._unjoined.get(agent.link.session)
         if unjoined:
             known = labels.build_agent_label_from_unique_name(unjoined, label.name, label.title)
-            return label._replace(agent=known.agent, title=known.title)
+            return label.replace(agent=known.agent, title=known.title)
         stored = self._stored_agents.get(agent.workspace_id) if agent.workspace_id else None
-        return label._replace(agent=stored.kind, title=label.title or stored.title) if stored else label
+        return label.replace(agent=stored.kind, title=label.title or stored.title) if stored else label
 
     @cached_property
     def _stored_agents(self) -> dict[str, StoredAgent]:

@@ -85,4 +85,4 @@ def _read_fleet(home: CommHome) -> Fleet:
 
 def _with_snapshots(fleet: Fleet, snapshots: dict[str, changes.GitSnapshot]) -> Fleet:
     read = {folder: snapshot.to_git_status_summary() for folder, snapshot in snapshots.items() if snapshot.tree}
-    return fleet._replace(git={**fleet.git, **read})
+    return fleet.replace(git={**fleet.git, **read})

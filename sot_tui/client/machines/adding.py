@@ -9,7 +9,6 @@ replaced, and otherwise sot-tui gets its own virtualenv.
 
 import os
 from collections.abc import Iterator, Mapping
-from typing import NamedTuple
 lazy import base64
 lazy import hashlib
 lazy import io
@@ -19,6 +18,7 @@ lazy from importlib import metadata
 
 from sot_tui.base import about
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
 from sot_tui.client import client as wire, endpoints
 from sot_tui.client.machines import releases, ssh, stored
@@ -84,7 +84,7 @@ echo; echo "{_INSTALLED}$program"
 """
 
 
-class AddedMachine(NamedTuple):
+class AddedMachine(Record):
     """A remote machine that has just been added, and the version of sot-tui that its daemon runs."""
 
     machine: RemoteMachine
@@ -112,7 +112,7 @@ def add_machine(
     listed = stored.list_machines(home, environ)
     stored.raise_if_machine_cannot_be_added(listed, machine)
     known_program = next((old.program for old in listed if old.target == machine.target), "")
-    machine = machine._replace(program=known_program)
+    machine = machine.replace(program=known_program)
     installed = ssh.read_installed_version(home, environ, machine, may_prompt=may_prompt)
     try:
         if installed:
@@ -121,7 +121,7 @@ def add_machine(
         if not install:
             raise
     if install:
-        machine = machine._replace(program=install_this_version(home, environ, machine, may_prompt=may_prompt))
+        machine = machine.replace(program=install_this_version(home, environ, machine, may_prompt=may_prompt))
     with RemoteDaemonConnection(home, environ, machine, login_secs=None if may_prompt else LOGIN_SECS) as session:
         try:
             daemon = session.connect()
@@ -133,7 +133,7 @@ def add_machine(
             raise MachineNeedsUpgrade(f"sot-tui {about.RELEASE} is installed. On {machine.name}: {advice}") from error
     if daemon.session == _query_local_engine_session_id(home, environ):
         raise RefusedError(f"{machine.target} is this machine, whose agents are already listed")
-    machine = machine._replace(program=session.program if ssh.is_safe_program_path(session.program) else "")
+    machine = machine.replace(program=session.program if ssh.is_safe_program_path(session.program) else "")
     stored.save_machine(home, environ, machine)
     return AddedMachine(machine, daemon.version)
 

@@ -1,9 +1,10 @@
 """The first exchange with the daemon on another machine, shared by the dashboard and the subcommands."""
 
 import os
-from typing import Any, NamedTuple
+from typing import Any
 
 from sot_tui.base import about, jsonline
+from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
 from sot_tui.client import client as wire
 from sot_tui.client.machines import releases
@@ -14,7 +15,7 @@ REMOTE_PROTOCOL = 1
 """Reported for other programs (docs/reference/socket.md). Our own machines compare their releases."""
 
 
-class RemoteDaemonInfo(NamedTuple):
+class RemoteDaemonInfo(Record):
     """What the daemon on another machine says about itself."""
 
     version: str

@@ -8,13 +8,14 @@ for one machine share one ssh connection.
 import os
 import re
 from collections.abc import Mapping, Sequence
-from typing import IO, NamedTuple
+from typing import IO
 lazy import hashlib
 lazy import subprocess
 lazy from subprocess import Popen
 
 from sot_tui.base import paths
 from sot_tui.base.program import NO_PROGRAMS_VARIABLE
+from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
 from sot_tui.client import endpoints
 from sot_tui.client.machines.status import LoginFailed, MachineUnreachable, NotInstalledOnMachine
@@ -69,7 +70,7 @@ _FIND_AND_RUN = (
 """Runs sot-tui from its known path, else from the usual folders, else from where the user's login shell finds it."""
 
 
-class SshTimeouts(NamedTuple):
+class SshTimeouts(Record):
     """The time-outs for connecting and for noticing that a connection has died.
 
     The defaults are short: reconnecting goes through the shared connection, so a dead one must end soon.

@@ -1,9 +1,9 @@
 """The state of the connection to a remote machine, and the errors raised when it fails."""
 
 from enum import Enum
-from typing import NamedTuple
 
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.records import Record
 
 
 class ConnectionState(Enum):
@@ -18,7 +18,7 @@ class ConnectionState(Enum):
     """ssh works, but sot-tui is missing there, or is of another release."""
 
 
-class MachineStatus(NamedTuple):
+class MachineStatus(Record):
     """The state of the connection to another machine, with the time and reason."""
 
     state: ConnectionState

@@ -5,12 +5,15 @@ The list has the machines that the user added, and the hub named in `hosts.toml`
 
 import re
 from collections.abc import Mapping
-from typing import Any, NamedTuple
+from typing import Any
+
+from msgspec.structs import astuple
 
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError, UsageError
 from sot_tui.base.json_file import JsonFile
 from sot_tui.base.json_values import decode_stored
+from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
 from sot_tui.client import links, topology
 from sot_tui.comm import names
@@ -26,7 +29,7 @@ _SSH_TARGET = re.compile(r"(ssh://)?([\w][\w.+@-]*@)?(?P<host>\w[\w.-]*|\[[\w:.%
 _TARGET_CHARS = 300
 
 
-class RemoteMachine(NamedTuple):
+class RemoteMachine(Record):
     """Another machine that runs agents, and how ssh reaches it."""
 
     name: str
@@ -39,7 +42,7 @@ class RemoteMachine(NamedTuple):
     """The machine is listed because `hosts.toml` links this one to it, not because the user added it."""
 
 
-class _StoredMachines(NamedTuple):
+class _StoredMachines(Record):
     machines: tuple[RemoteMachine, ...]
     hidden_hubs: tuple[str, ...] = ()
     """Hubs that the user removed from the list. Their mail link is not affected."""
@@ -130,7 +133,9 @@ def save_machine(home: CommHome, environ: Mapping[str, str], machine: RemoteMach
         raise_if_machine_cannot_be_added(stored.machines, machine)
         added = [other for other in stored.machines if other.target != machine.target]
         hidden = tuple(name for name in stored.hidden_hubs if name != machine.name)
-        _write_machines_file(file, _StoredMachines(tuple(sorted([*added, machine._replace(is_hub=False)])), hidden))
+        _write_machines_file(
+            file, _StoredMachines(tuple(sorted([*added, machine.replace(is_hub=False)], key=astuple)), hidden)
+        )
 
 
 def remove_machine(home: CommHome, environ: Mapping[str, str], name: str) -> RemoteMachine:
@@ -165,8 +170,8 @@ def _open_machines_file(home: CommHome, environ: Mapping[str, str]) -> JsonFile:
 def _parse_machines_file(fields: dict[str, Any]) -> _StoredMachines:
     stored = decode_stored(_StoredMachines, fields)
     try:
-        added = (parse_machine(entry.target, entry.name)._replace(program=entry.program) for entry in stored.machines)
-        return stored._replace(machines=tuple(added))
+        added = (parse_machine(entry.target, entry.name).replace(program=entry.program) for entry in stored.machines)
+        return stored.replace(machines=tuple(added))
     except UsageError as error:
         raise ValueError(error.message) from error
 

@@ -110,7 +110,7 @@ async def _mark_turn_seen(context: CommandContext, command: answers.MarkTurnSeen
         sessions = dict(core.fleet.sessions)
         for key, other in sessions.items():  # a conversation can be open more than once
             if (other.id, other.finished) == (session.id, session.finished):
-                sessions[key] = other._replace(unseen=False)
+                sessions[key] = other.replace(unseen=False)
         core.update_fleet(sessions=sessions)
     if agent is None or is_in_registry:
         address = agent.address if agent and agent.address else command.handle

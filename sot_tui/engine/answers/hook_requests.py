@@ -260,7 +260,11 @@ class _HookRequest:
         try:
             previous = report
             # A new timestamp with the same kind of dialog means that the session has worked in between.
-            while report and report.is_blocked and (report.since == previous.since or report.kind != previous.kind):
+            while (
+                report is not None
+                and report.is_blocked
+                and (report.since == previous.since or report.kind != previous.kind)
+            ):
                 await asyncio.sleep(DIALOG_POLL_SECS)
                 previous = report
                 report = await self._in_thread(self._read_session_state)

@@ -31,10 +31,10 @@ class ReviewQuestions:
         async with self._lock:
             await store.require_open(proposal.id)
             if indexes != [request.options.index(YES)]:
-                await store.replace(proposal.id, proposal._replace(is_declined=True))
+                await store.replace(proposal.id, proposal.replace(is_declined=True))
                 return CommandOutcome(succeeded=True, message="Declined the review. Its agent is notified")
             review = await core.get(ReviewerService).request(
                 proposal.root, proposal.reviewer, caller_pid=caller_pid, proposal=proposal
             )
-            await store.replace(proposal.id, proposal._replace(has_review_started=True))
+            await store.replace(proposal.id, proposal.replace(has_review_started=True))
         return CommandOutcome(succeeded=True, message=review.describe())

@@ -121,7 +121,7 @@ class CheckJobs:
             result = details.stop_search(error.message)
         record = records.get(agent.id)
         if record and record.is_search_due and record.details == details:
-            records[agent.id] = record._replace(check=record.check._replace(evidence=result.evidence), details=result)
+            records[agent.id] = record.replace(check=record.check.replace(evidence=result.evidence), details=result)
         self._store.changed.set()
 
     async def _check(self, agent: AgentView, repository: str, *, reuse_pass: bool) -> None:
@@ -133,7 +133,7 @@ class CheckJobs:
         records = self._store.records
         if reuse_pass and await self._keep_result_before_mail(agent):
             return
-        records[agent.id] = records[agent.id]._replace(before_mail=None)
+        records[agent.id] = records[agent.id].replace(before_mail=None)
         report = None
         try:
             while report is None or report.check.state is CheckState.CHECKING:
@@ -155,8 +155,8 @@ class CheckJobs:
                 self._store.changed.set()
                 return
             record = decide_next_try(record)
-        check = record.check._replace(updated_at=self._core.home.clock.now())
-        records[agent.id] = record._replace(check=check)
+        check = record.check.replace(updated_at=self._core.home.clock.now())
+        records[agent.id] = record.replace(check=check)
         if check.state is not CheckState.NO_CHANGES:
             line = ": ".join(filter(None, (record.folder, describe_check(check), record.details.message)))
             self._core.apply_event(LogOnlyEvent(EventTopic.MERGE, line, check.state is CheckState.PASSED))
@@ -177,14 +177,14 @@ class CheckJobs:
         with suppress(SotError, OSError):  # the check then runs, and reports it
             current = await self._core.pool.run(read_inputs_again, inputs) if inputs.top else None
         # The base may have moved. That is noticed afterwards, as for any other result.
-        if current is None or current._replace(commits_and_commands=inputs.commits_and_commands) != inputs:
+        if current is None or current.replace(commits_and_commands=inputs.commits_and_commands) != inputs:
             return False
         record = records[agent.id]
-        kept = earlier._replace(turn_stamp=record.check.turn_stamp, turn_number=record.check.turn_number, is_kept=True)
+        kept = earlier.replace(turn_stamp=record.check.turn_stamp, turn_number=record.check.turn_number, is_kept=True)
         end = record.check.turn_end
         if endings.is_reported_question(end.answer_end) and end.answer_end != earlier.turn_end.answer_end:
             return False  # the mail has raised a new question, which the earlier answer must not hide
-        records[agent.id] = record._replace(check=kept, before_mail=None)
+        records[agent.id] = record.replace(check=kept, before_mail=None)
         self._store.changed.set()
         return True
 

@@ -70,19 +70,19 @@ def _compare_inputs(record: CheckRecord) -> CheckRecord:
         has_result = has_run or record.check.doubts.is_untouched
         may_be_repaired = bool(record.check.doubts.unlanded_senders)  # the landing may have brought what it lacked
         if is_same_work and has_result and not may_be_repaired:
-            return record._replace(is_base_unread=True)
+            return record.replace(is_base_unread=True)
         return record.restart(CheckState.CHECKING)
     if current.files == before.files:
         return record
     if before.is_main_checkout or record.reruns >= MAX_RERUNS:
         return mark_not_run(record, _FILES_CHANGED)
-    return record.restart(CheckState.CHECKING)._replace(reruns=record.reruns + 1)
+    return record.restart(CheckState.CHECKING).replace(reruns=record.reruns + 1)
 
 
 def _without_undone_strays(record: CheckRecord) -> CheckRecord:
     check = record.check
     strays = select_still_changed(check.repository, check.doubts.main_checkout_changes)
-    return record._replace(check=check._replace(doubts=check.doubts._replace(main_checkout_changes=strays)))
+    return record.replace(check=check.replace(doubts=check.doubts.replace(main_checkout_changes=strays)))
 
 
 def list_readable_again(records: Iterable[CheckRecord]) -> list[str]:
@@ -97,5 +97,5 @@ def list_readable_again(records: Iterable[CheckRecord]) -> list[str]:
 
 
 def mark_not_run(record: CheckRecord, reason: str) -> CheckRecord:
-    details = record.details._replace(inputs=CheckInputs(), message=reason, output=(), fix_prompt="")
-    return record._replace(check=record.restart(CheckState.NOT_RUN).check._replace(summary=reason), details=details)
+    details = record.details.replace(inputs=CheckInputs(), message=reason, output=(), fix_prompt="")
+    return record.replace(check=record.restart(CheckState.NOT_RUN).check.replace(summary=reason), details=details)

@@ -69,11 +69,11 @@ class MergedTaskTracker:
         for agent_id, task in earlier.items():
             listed = self._listed.get(agent_id)
             if listed and not listed.conversation and listed.kind == task.kind:  # an agent ends before it is removed
-                self._listed[agent_id] = listed._replace(conversation=task.conversation, account=task.account)
+                self._listed[agent_id] = listed.replace(conversation=task.conversation, account=task.account)
             if get_roster(fleet).find(agent_id):
                 continue
             if commit := await core.pool.run(_find_landing, task):
-                tasks = {**core.fleet.merged_tasks, agent_id: task._replace(commit=commit)}
+                tasks = {**core.fleet.merged_tasks, agent_id: task.replace(commit=commit)}
                 core.update_fleet(merged_tasks=dict(list(tasks.items())[-MAX_TASKS:]))
 
 

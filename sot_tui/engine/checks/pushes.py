@@ -90,7 +90,7 @@ class CheckPushes:
 
     def _add(self, state: PushQueueState, push: QueuedPush, body_bytes: int = text.COMPOSED_BYTES) -> PushQueueState:
         title = f"{text.truncate_end(push.title, 64)} · {self._host}"
-        push = push._replace(title=title, body=text.truncate_end(push.body, body_bytes))
+        push = push.replace(title=title, body=text.truncate_end(push.body, body_bytes))
         return engine_pushes.queue_pushes_for_waiting_agents(state, [push], set())
 
 
@@ -134,7 +134,7 @@ def _describe_result(check: WorkCheck, task: TaskStatus, summary: str) -> str:
 
 
 def _mark_as_pushed(state: PushQueueState, keys: Iterable[str]) -> PushQueueState:
-    return state._replace(needs=tuple(dict.fromkeys((*state.needs, *keys)))[-engine_pushes.MAX_NEEDS :])
+    return state.replace(needs=tuple(dict.fromkeys((*state.needs, *keys)))[-engine_pushes.MAX_NEEDS :])
 
 
 def _goes_on(result: morning.TaskResult, now: float) -> bool:

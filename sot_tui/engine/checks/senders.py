@@ -23,7 +23,7 @@ _MAX_NAMES = 3
 
 def add_unlanded_senders(home: CommHome, fleet: Fleet, agent: AgentView, report: CheckReport) -> CheckReport:
     """Return the report with those agents' names, for the user and in the agent's prompt. It blocks."""
-    check, details = report
+    check, details = report.check, report.details
     roster = get_roster(fleet)
     agent = roster.refresh(agent)
     if check.state is not CheckState.FAILED or not agent.mail.total:
@@ -35,8 +35,8 @@ def add_unlanded_senders(home: CommHome, fleet: Fleet, agent: AgentView, report:
         return report
     names = tuple(labels.display_name(fleet, sender) for sender in unlanded[-_MAX_NAMES:])
     return CheckReport(
-        check._replace(doubts=check.doubts._replace(unlanded_senders=names)),
-        details._replace(fix_prompt=add_unlanded_work_exception(details.fix_prompt, names)),
+        check.replace(doubts=check.doubts.replace(unlanded_senders=names)),
+        details.replace(fix_prompt=add_unlanded_work_exception(details.fix_prompt, names)),
     )
 
 

@@ -9,10 +9,10 @@ import os
 from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from functools import partial
-from typing import NamedTuple
 
 from sot_tui.agents.sessions.session import INTERRUPTED
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.records import Record
 from sot_tui.engine.checks import tries
 from sot_tui.engine.checks.base_trial import BaseTrials
 from sot_tui.engine.checks.jobs import CheckJobs
@@ -54,7 +54,7 @@ _START_SECS = 600.0
 """How long a request is kept for a new agent, although an outside or ended agent in its folder has taken it."""
 
 
-class _Place(NamedTuple):
+class _Place(Record):
     """The facts about a work folder that decide whether its agents are checked."""
 
     real_path: str
@@ -159,8 +159,8 @@ class CheckService:
         async with self._round:
             agent = get_roster(self._core.fleet).refresh(agent)
             now = self._clock.now()
-            record = self._get_record(agent, place)._replace(is_requested=True, reruns=0)
-            record = record._replace(finds_untested=record.finds_untested or find_untested)
+            record = self._get_record(agent, place).replace(is_requested=True, reruns=0)
+            record = record.replace(finds_untested=record.finds_untested or find_untested)
             if record.check.will_retry:
                 raise RefusedError("Another try is on its way to the agent")
             self._store.records[agent.id] = record
@@ -213,7 +213,8 @@ class CheckService:
     async def _listen_to_turns(self) -> None:
         """Wake the service for each turn event of an agent that is checked, or may be."""
         with self._core.turns.listen(Turn.STIRRED, Turn.ENDED) as events:
-            while event := await events.get():
+            while True:
+                event = await events.get()
                 agent = event.agent
                 if event.kind is Turn.ENDED:
                     self._places.pop(agent.work_folder, None)
@@ -287,7 +288,7 @@ class CheckService:
                 self._jobs.cancel(other.agent)
                 del records[other.agent]
                 own = self._get_record(agent, place)
-                records[agent.id] = own._replace(
+                records[agent.id] = own.replace(
                     is_requested=own.is_requested or other.is_requested,
                     finds_untested=own.finds_untested or other.finds_untested,
                 )
@@ -295,7 +296,7 @@ class CheckService:
     def _add_step(self, record: CheckRecord) -> WorkCheck:
         if record.check.state is not CheckState.CHECKING:
             return record.check
-        return record.check._replace(step=self._jobs.get_step(record.agent))
+        return record.check.replace(step=self._jobs.get_step(record.agent))
 
     async def _save_and_publish(self) -> None:
         checks = add_merge_order({key: self._add_step(record) for key, record in self._store.records.items()})
@@ -332,8 +333,8 @@ class CheckService:
         if record.folder == new.folder:
             return record
         self._jobs.cancel(agent.id)
-        check = record.restart(CheckState.AFTER_TURN).check._replace(repository=place.repository)
-        return record._replace(folder=new.folder, check=check, details=new.details)
+        check = record.restart(CheckState.AFTER_TURN).check.replace(repository=place.repository)
+        return record.replace(folder=new.folder, check=check, details=new.details)
 
     def _update_record(self, agent: AgentView, place: _Place) -> bool:
         """Create or delete an agent's record, and let it take over a request. Return whether it has a record."""
@@ -346,10 +347,10 @@ class CheckService:
         if request and state is not State.SHELL and request.is_for(agent):
             if (agent.row and not agent.end_reason) or self._clock.now() - request.at > _START_SECS:
                 self._taken.add(request.folder)
-            record = record._replace(is_requested=True)
+            record = record.replace(is_requested=True)
             if request.tries:
-                check = record.check._replace(max_tries=request.tries, attempt=1, has_tries_left=request.tries > 1)
-                record = record._replace(check=check, tried=())
+                check = record.check.replace(max_tries=request.tries, attempt=1, has_tries_left=request.tries > 1)
+                record = record.replace(check=check, tried=())
         is_active = agent.id in store.records or can_begin_checks(agent, self._clock.now())
         if record.is_requested or (place.checks_turns and is_active):
             store.records[agent.id] = record
@@ -382,13 +383,13 @@ class CheckService:
             end = read_turn_end(agent, record.check.turn_end)
             # The agent's session can be a moment behind its hooks, so the turn's end is read again.
             if end.has_question or end.hanging_command or not record.check.turn_end.answer:
-                records[agent.id] = record._replace(check=record.check._replace(turn_end=end))
+                records[agent.id] = record.replace(check=record.check.replace(turn_end=end))
             self._jobs.start(agent)
         elif record.is_base_unread:
             self._jobs.start(agent)
         record = records[agent.id]
         if record.check.is_final and (cost := read_cost(agent)):  # it outlasts the session
-            records[agent.id] = record._replace(check=record.check._replace(cost=cost))
+            records[agent.id] = record.replace(check=record.check.replace(cost=cost))
 
     def _has_hanging_command_ended(self, agent: AgentView, check: WorkCheck, now: float) -> bool:
         """Return whether a command that outlived its turn has come to its own end. One that was cut off has not."""
@@ -402,7 +403,7 @@ class CheckService:
 
     def _decide_step(self, agent: AgentView, now: float) -> Step:
         """Return the next step of an agent's task, using this round's record, which is newer than the fleet's."""
-        facts = collect_facts(self._core.fleet, agent._replace(check=self._store.records[agent.id].check), now)
+        facts = collect_facts(self._core.fleet, agent.replace(check=self._store.records[agent.id].check), now)
         return decide_phase(facts).step
 
     def _restart(self, agent: AgentView, state: CheckState) -> None:
@@ -419,13 +420,13 @@ class CheckService:
         if earlier and state is CheckState.CHECKING:
             is_only_mail = turn.is_after(earlier.turn_mark) and has_only_read_mail_since(earlier.turn_end, agent)
             earlier = earlier if is_only_mail else None
-        record = record.restart(state)._replace(before_mail=earlier)
-        check = record.check._replace(
+        record = record.restart(state).replace(before_mail=earlier)
+        check = record.check.replace(
             updated_at=now, turn_stamp=turn.stamp, turn_ended_at=turn.stamp or now, is_kept=False
         )
-        check = check._replace(turn_number=turn.number, answer_turn_number=turn.number)
-        check = check._replace(turn_end=read_turn_end(agent, check.turn_end))
-        self._store.records[agent.id] = record._replace(check=check, reruns=0)
+        check = check.replace(turn_number=turn.number, answer_turn_number=turn.number)
+        check = check.replace(turn_end=read_turn_end(agent, check.turn_end))
+        self._store.records[agent.id] = record.replace(check=check, reruns=0)
 
     async def _replace_lapsed_results(self) -> None:
         """Update the finished checks whose files, base or commands have changed since they ran."""

@@ -4,10 +4,11 @@ import asyncio
 import json
 import os
 from functools import partial
-from typing import Any, NamedTuple
+from typing import Any
 
 from sot_tui.base import json_values
 from sot_tui.base.errors import RefusedError, UnreadableError
+from sot_tui.base.records import Record
 from sot_tui.fleet.checks.check_file import open_check_file
 from sot_tui.fleet.merges import MergedTask
 from sot_tui.git.checks.check import MAX_TRIES, CheckState, WorkCheck
@@ -19,7 +20,7 @@ _BASE_FIELDS = ("branch", "base", "commit", "conflicts", "has_base_moved")
 _RESULT_FIELDS = ("state", "summary", "changed_tests", "project_has_no_check", "evidence", "doubts", "is_merged")
 
 
-class CheckRequest(NamedTuple):
+class CheckRequest(Record):
     """The user's wish to have the work in a folder checked. It is kept until an agent there takes it over."""
 
     folder: str
@@ -36,7 +37,7 @@ class CheckRequest(NamedTuple):
         return not self.tries or is_running_in_our_terminal
 
 
-class CheckRecord(NamedTuple):
+class CheckRecord(Record):
     """What the engine stores about the checks of one agent. Dashboards see only `check`.
 
     A *try* is one attempt of the agent at passing the check. After a failure, a prompt asks it for the next.
@@ -70,16 +71,16 @@ class CheckRecord(NamedTuple):
     def restart(self, state: CheckState) -> CheckRecord:
         """Return this record without its result. If a try was on its way, that attempt begins."""
         attempt = self.check.attempt + 1 if self.check.will_retry else self.check.attempt
-        check = self.check.without_result(state)._replace(will_retry=False, attempt=attempt)
-        return self._replace(check=check, is_base_unread=False)
+        check = self.check.without_result(state).replace(will_retry=False, attempt=attempt)
+        return self.replace(check=check, is_base_unread=False)
 
     def with_result(self, report: CheckReport) -> CheckRecord:
         names = _BASE_FIELDS if report.keeps_result else (*_BASE_FIELDS, *_RESULT_FIELDS)
         reported = {name: getattr(report.check, name) for name in names}
-        return self._replace(check=self.check._replace(**reported), details=report.details, is_base_unread=False)
+        return self.replace(check=self.check.replace(**reported), details=report.details, is_base_unread=False)
 
 
-class StoredChecks(NamedTuple):
+class StoredChecks(Record):
     records: tuple[CheckRecord, ...] = ()
     requests: tuple[CheckRequest, ...] = ()
     merged: tuple[tuple[str, MergedTask], ...] = ()

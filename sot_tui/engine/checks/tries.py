@@ -27,8 +27,8 @@ def decide_next_try(record: CheckRecord) -> CheckRecord:
         return record  # our prompt would take the place of the user's answer
     if tree in record.tried:
         return end_tries(record, "the same files have failed before")
-    return record._replace(
-        check=check._replace(will_retry=True),
+    return record.replace(
+        check=check.replace(will_retry=True),
         tried=(*record.tried, tree),
         prompt_id=f"check-{os.urandom(8).hex()}",
         is_prompt_queued=False,
@@ -38,9 +38,9 @@ def decide_next_try(record: CheckRecord) -> CheckRecord:
 def end_tries(record: CheckRecord, reason: str = "") -> CheckRecord:
     details = record.details
     if reason:
-        details = details._replace(message=f"{details.message}. No more tries: {reason}")
-    check = record.check._replace(will_retry=False, has_tries_left=False)
-    return record._replace(check=check, details=details)
+        details = details.replace(message=f"{details.message}. No more tries: {reason}")
+    check = record.check.replace(will_retry=False, has_tries_left=False)
+    return record.replace(check=check, details=details)
 
 
 def is_try_undelivered(record: CheckRecord, agent: AgentView) -> bool:
@@ -83,4 +83,4 @@ class TrySender:
             result = await prompts.send_prompt(agent.id, record.details.fix_prompt, record.prompt_id, when=when)
             refusal = "" if result.succeeded else result.reason
         if records.get(agent.id) is record and (is_overdue or not refusal):
-            records[agent.id] = end_tries(record, refusal) if refusal else record._replace(is_prompt_queued=True)
+            records[agent.id] = end_tries(record, refusal) if refusal else record.replace(is_prompt_queued=True)

@@ -33,7 +33,7 @@ def _run_check(engine: WorkerConnection, task: dict[str, Any]) -> object:
         return try_base(context, task["project"], task["branch"], is_confined=task["is_confined"])
     earlier = decode_value(CheckDetails, task["earlier"], lenient=True)
     if task.get("search"):
-        return advance_search(context._replace(time_limit=task["time_limit"]), earlier)
+        return advance_search(context.replace(time_limit=task["time_limit"]), earlier)
     check = TurnCheck(context, task["folder"], earlier, task["time_limit"])
     return check.run(
         reuse_pass=task["reuse_pass"],

@@ -7,10 +7,11 @@ dashboard whose engine runs in another process does not import them.
 import re
 from dataclasses import field, replace
 from enum import Enum
-from typing import Any, ClassVar, NamedTuple, Self, cast, get_args, get_origin
+from typing import Any, ClassVar, Self, cast, get_args, get_origin
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.json_values import OMITTED_IF_EMPTY, json_keys
+from sot_tui.base.records import Record
 from sot_tui.engine.command_types.frozen_dataclass import frozen
 
 REPLY_LOST = "reply_lost"
@@ -33,7 +34,7 @@ WRITES = AccessLevel.WRITES
 USER_ONLY = AccessLevel.USER_ONLY
 
 
-class CommandSpec(NamedTuple):
+class CommandSpec(Record):
     """A command's wire name, access level, result type and refusal text."""
 
     name: str
@@ -173,7 +174,7 @@ class CommandOriginChannel(Enum):
     """A button on a phone notification."""
 
 
-class CommandOrigin(NamedTuple):
+class CommandOrigin(Record):
     """Who sent a command. The engine determines it; it is never read from the command's fields."""
 
     via: CommandOriginChannel = CommandOriginChannel.HOST

@@ -1,9 +1,8 @@
 """Commands that read conversation logs, search past conversations and list finished work."""
 
-from typing import NamedTuple
-
 from sot_tui.agents.conversations import PastConversation
 from sot_tui.agents.transcripts.reading.entries import TranscriptEntry
+from sot_tui.base.records import Record
 from sot_tui.engine.command_types.command import READS, WRITES, Command, CommandOutcome, ResultWithErrorField
 from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.engine.command_types.terminals import UsesCallerEnvironment
@@ -47,7 +46,7 @@ class ReadConversationPage(Command[ConversationPage], name="read_conversation", 
     """As the previous page reported it."""
 
 
-class ConversationSearchHit(NamedTuple):
+class ConversationSearchHit(Record):
     """A past conversation, as shown in the history list or in search results.
 
     It includes the text of one of its messages. In search results, that is the message that matched.
@@ -100,7 +99,7 @@ class SearchConversations(
     """Whether the search may update the index afterwards."""
 
 
-class FinishedTask(NamedTuple):
+class FinishedTask(Record):
     """A task that an agent has finished: one prompt from the user, and the agent's answer.
 
     The prompt's text is in the `conversation` field.
@@ -119,7 +118,7 @@ class FinishedTask(NamedTuple):
     is_headless: bool
 
 
-class FinishedTaskGroup(NamedTuple):
+class FinishedTaskGroup(Record):
     """The finished tasks of one project in one period, newest first."""
 
     period: str
@@ -139,7 +138,7 @@ REMOVED = "removed"
 UNKNOWN_OUTCOME = "unknown"
 
 
-class PastTask(NamedTuple):
+class PastTask(Record):
     """A task with a worktree of its own, as our own records know it. Its title is untrusted."""
 
     title: str

@@ -15,10 +15,10 @@ import sys
 from collections.abc import Awaitable
 from contextlib import suppress
 from enum import Enum
-from typing import NamedTuple
 
 from sot_tui.base.disk import FILE_MODE
 from sot_tui.base.errors import RefusedError, SotError
+from sot_tui.base.records import Record
 from sot_tui.client import endpoints
 lazy from sot_tui.comm.home import CommHome
 
@@ -34,7 +34,7 @@ class ControlSocketState(Enum):
     LIVE = "a daemon"
 
 
-class ControlSocketListener(NamedTuple):
+class ControlSocketListener(Record):
     """A listening socket, with its path and the device and inode of its file."""
 
     socket: socket.socket

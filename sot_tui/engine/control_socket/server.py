@@ -15,11 +15,11 @@ from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
-from typing import NamedTuple
 from weakref import WeakValueDictionary
 
 from sot_tui.base import paths, peers, processes
 from sot_tui.base.errors import SotError, UnreadableError
+from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
 from sot_tui.client import client as wire, endpoints, links
 from sot_tui.client.machines.handshake import REMOTE_PROTOCOL
@@ -84,7 +84,7 @@ class ControlServerConfig:
     label: str = endpoints.DEFAULT_LABEL
 
 
-class _AcceptedSocket(NamedTuple):
+class _AcceptedSocket(Record):
     """A client's socket, and the id of the process at its other end."""
 
     pid: int
@@ -548,7 +548,7 @@ class ControlServer:
         """Return the status of this machine's connection to the hub, and of those from other machines."""
         linked = self._hub.list_connected_host_names()
         shown = tuple(sanitize_line(host, links.MAX_REASON_CHARS) for host in linked)
-        return self._link()._replace(linked=shown, missing=await self._hub.list_disconnected_machines(linked))
+        return self._link().replace(linked=shown, missing=await self._hub.list_disconnected_machines(linked))
 
     def report_connected_dashboard_count(self) -> None:
         """Tell the engine how many dashboards are connected to the control socket."""

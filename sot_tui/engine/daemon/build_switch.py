@@ -6,9 +6,9 @@ throughout. Its locks stay open across the call. No dashboard can take over mean
 
 import os
 from collections.abc import Mapping, MutableMapping
-from typing import NamedTuple
 
 from sot_tui.base.process_backends import posix_lock
+from sot_tui.base.records import Record
 from sot_tui.client.daemon_lock import HeldDaemonLock
 from sot_tui.engine.daemon import installed_build
 from sot_tui.engine.jobs.worker_process import BusyWorkers
@@ -22,7 +22,7 @@ _LOCKS_VARIABLE = "SOT_TUI_KEPT_LOCKS"
 """The daemon's pid and three descriptors, -1 for a missing one. Builds pass it to each other, so its form is fixed."""
 
 
-class KeptLocks(NamedTuple):
+class KeptLocks(Record):
     """The locks that a daemon holds from the end of one build to the start of the next."""
 
     daemon: HeldDaemonLock

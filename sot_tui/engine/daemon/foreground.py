@@ -59,7 +59,9 @@ def main(home: CommHome, socket: str = "", *, while_rows: bool = False, replace:
     environ_at_start = dict(os.environ)
     manager = SystemdNotifier(os.environ, is_extended=kept is not None)
     while True:
-        hosting = EngineWriteLock(home, os.environ, "", socket, process_kind="daemon", kept=kept and kept.daemon)
+        hosting = EngineWriteLock(
+            home, os.environ, "", socket, process_kind="daemon", kept=kept.daemon if kept else None
+        )
         if kept:
             start_lock.adopt(kept.start)
         elif replace:

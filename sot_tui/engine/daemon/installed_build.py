@@ -12,9 +12,12 @@ import sys
 import threading
 from collections.abc import Callable, Mapping
 from contextlib import suppress
-from typing import NamedTuple, NoReturn
+from typing import NoReturn
+
+from msgspec.structs import asdict
 
 from sot_tui.base import about, preload, processes, runner
+from sot_tui.base.records import Record
 from sot_tui.engine.executors import SingleThreadExecutor
 from sot_tui.engine.service_supervisor import wait_for_next_poll
 from sot_tui.setup.libraries import describe_library_conflict
@@ -25,7 +28,7 @@ _MAX_RETRY_SECS = 900.0
 _ENTRY_POINTS = {"sot-tui": "sot_tui.cli", "sotd": "sot_tui.sotd"}
 
 
-class _Stamp(NamedTuple):
+class _Stamp(Record):
     """What changes with every installation, and with every commit in a clone. It is cheap to read."""
 
     version: str
@@ -42,7 +45,7 @@ async def wait_for_new_build(can_restart: Callable[[], bool] = lambda: True) -> 
     try:
         running = await thread.run(about.get_running_build)
         # The files may have been replaced since this process started.
-        stamp = (await thread.run(_read_stamp))._replace(version=running.version)
+        stamp = (await thread.run(_read_stamp)).replace(version=running.version)
         installed: about.Build | None = None
         is_new = False
         probe_at = float("inf")
@@ -130,7 +133,7 @@ def _load_and_report_build() -> None:
         sys.exit(conflict)
     for module in _ENTRY_POINTS.values():
         preload.import_reachable_modules(module)
-    json.dump(about.get_running_build()._asdict(), sys.stdout)
+    json.dump(asdict(about.get_running_build()), sys.stdout)
 
 
 if __name__ == "__main__":

@@ -159,7 +159,7 @@ class MovedTasks:
             for record in records:
                 if not os.path.lexists(records.get_folder(record)):  # otherwise it has kept its relative place
                     old_folder = os.path.normpath(os.path.join(old_common, record.folder))
-                    updated.append(record._replace(folder=records.to_stored_folder(self._move.apply(old_folder))))
+                    updated.append(record.replace(folder=records.to_stored_folder(self._move.apply(old_folder))))
             editor.save(*updated)
 
     def _carry_approvals(self, old_common: str, common: str) -> None:
@@ -172,7 +172,7 @@ class MovedTasks:
         decisions = decision_file.read_decisions(disk, self._environ)
         task_ids = {make_unplanned_task_id(old): make_unplanned_task_id(self._move.apply(old)) for old in folders}
         updated = {
-            task_ids.get(task_id, task_id): decision._replace(
+            task_ids.get(task_id, task_id): decision.replace(
                 work=self._move_work(decision.work) if decision.work else None,
                 followers=tuple(task_ids.get(follower, follower) for follower in decision.followers),
             )
@@ -184,11 +184,11 @@ class MovedTasks:
     def _move_work(self, work: DecidedWork) -> DecidedWork:
         for old_common, common in self.repositories.items():
             if work.repository == recording.identify_repository(old_common):
-                work = work._replace(repository=recording.identify_repository(common))
+                work = work.replace(repository=recording.identify_repository(common))
                 for git_folder in (common, *worktrees.read_worktree_links(common)):
                     former = old_common + git_folder.removeprefix(common)
                     if work.checkout == recording.identify_checkout(git_folder, former):
-                        return work._replace(checkout=recording.identify_checkout(git_folder))
+                        return work.replace(checkout=recording.identify_checkout(git_folder))
         return work
 
     def _rename_files_of(self, folders: Collection[str]) -> None:

@@ -283,8 +283,8 @@ class GitStatusService:
             forecast = self._forecasts.get(checkout.common, {}).get(checkout.top, ConflictForecast())
             summary = snapshot.to_git_status_summary()
             if snapshot.is_unreadable and folder in statuses:  # its note says that the counts may be old
-                summary = summary._replace(totals=statuses[folder].totals)
-            statuses[folder] = summary._replace(conflicts=forecast.conflicts, conflicts_error=forecast.error)
+                summary = summary.replace(totals=statuses[folder].totals)
+            statuses[folder] = summary.replace(conflicts=forecast.conflicts, conflicts_error=forecast.error)
         self._core.update_fleet(git=statuses)
 
     # -- predicting conflicts ------------------------------------------------------------------------------------------
@@ -320,7 +320,9 @@ class GitStatusService:
         forecasts = await self.pool.run(forecaster.predict_conflicts, newest_last, busy)
         previous = self._forecasts.get(common, {})
         self._forecasts[common] = forecasts
-        changed = {top for top, forecast in forecasts.items() ^ previous.items() if any(forecast)}
+        changed = {
+            top for top, forecast in forecasts.items() ^ previous.items() if forecast.conflicts or forecast.error
+        }
         if changed:
             self._publish_statuses(folder for folder in snapshots if snapshots[folder].work_tree.top in changed)
 

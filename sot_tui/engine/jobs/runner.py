@@ -6,10 +6,11 @@ them, and submits the unfinished ones again.
 
 import asyncio
 from collections.abc import Awaitable, Callable
-from typing import NamedTuple
+
+from sot_tui.base.records import Record
 
 
-class _Job(NamedTuple):
+class _Job(Record):
     lane: str
     task: asyncio.Task[object]
 

@@ -55,7 +55,7 @@ def _stamp(context: CommandContext, fleet: Fleet, agent: AgentView, decision: De
         events.append(agent.check.result_stamp)
     if agent.pull_request.returned:
         events.append(agent.pull_request.returned.at)
-    return decision._replace(decided_at=now, read_at=now, turn=turn, read_turn=turn, known_events=tuple(events))
+    return decision.replace(decided_at=now, read_at=now, turn=turn, read_turn=turn, known_events=tuple(events))
 
 
 @command_handler(AcceptTask, log=EventTopic.MERGE, rescan=False)
@@ -70,9 +70,7 @@ async def _accept_task(context: CommandContext, command: AcceptTask) -> CommandO
         decision = Decision(accepted_version=git.work_version, version=git.work_version, work=work)
     elif shown and shown.has_work_version(command.version):
         # The dashboard counts it as accepted already, and may be about to merge it. This record stops that.
-        decision = Decision(
-            accepted_version=shown.work_version, version=git.work_version, work=work._replace(tree=None)
-        )
+        decision = Decision(accepted_version=shown.work_version, version=git.work_version, work=work.replace(tree=None))
         context.get(GitStatusService).request_refresh(agent.work_folder)
     else:
         raise RefusedError("Its files have changed since you saw them")

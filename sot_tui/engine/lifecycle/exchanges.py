@@ -7,8 +7,8 @@ else goes on. The counts are kept in memory, so a restart only delays the end.
 
 import asyncio
 from collections.abc import Collection, Sequence
-from typing import NamedTuple
 
+from sot_tui.base.records import Record
 from sot_tui.engine.client import EventTopic
 from sot_tui.engine.lifecycle.versions import read_version
 from sot_tui.engine.planned.store import TaskStore
@@ -23,7 +23,7 @@ MAX_IDLE_MESSAGES = 8
 _MAX_LINES = 200
 
 
-class _Exchange(NamedTuple):
+class _Exchange(Record):
     versions: tuple[str, ...]
     """The versions of both agents' files when the count began. A change of either starts it again."""
     prompts: tuple[float, ...]
@@ -89,7 +89,7 @@ class ExchangeWatch:
         if earlier is None or earlier.versions != versions or earlier.has_prompt_since(both):
             earlier = _Exchange(versions, _list_prompt_times(both), 0)
         total = earlier.messages + count
-        self._exchanges[pair] = earlier._replace(messages=total)
+        self._exchanges[pair] = earlier.replace(messages=total)
         if total < MAX_IDLE_MESSAGES or earlier.messages >= MAX_IDLE_MESSAGES:
             return
         for agent, other in ((recipient, peer), (peer, recipient)):

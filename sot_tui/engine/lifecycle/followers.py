@@ -81,4 +81,4 @@ def _find_predecessors(folders: Mapping[str, str], decisions: Collection[Decisio
 def _with_followers(decision: Decision, predecessors: Mapping[str, set[DecidedWork]]) -> Decision:
     unread = (task_id for task_id in decision.followers if task_id not in predecessors)
     current = (task_id for task_id, rejected in predecessors.items() if decision.work in rejected)
-    return decision._replace(followers=tuple(sorted((*unread, *current))))
+    return decision.replace(followers=tuple(sorted((*unread, *current))))

@@ -75,7 +75,7 @@ class VersionTracker:
             decision = self._core.fleet.decisions.get(agent.task_id)
             if decision and decision.accepted_version == old_version:
                 await self._store.save(
-                    {agent.task_id: decision._replace(accepted_version=new_version, version=new_version)}
+                    {agent.task_id: decision.replace(accepted_version=new_version, version=new_version)}
                 )
         self.read_again(agent.task_id)
 
@@ -138,7 +138,7 @@ class VersionTracker:
         now = self._clock.now()
         after: Decision | None = before
         if snapshot and get_turn(agent, now).mark.stamp == turn.mark.stamp:
-            read = before._replace(read_at=max(began, present.stamp), read_turn=present)
+            read = before.replace(read_at=max(began, present.stamp), read_turn=present)
             after = await self._apply_snapshot(read, snapshot, turn.mark)
         async with self._store:
             if after != before and core.fleet.decisions.get(agent.task_id) == before:
@@ -150,12 +150,12 @@ class VersionTracker:
         """Return a decision with the version that was just read, or None if it has ended."""
         if not snapshot.tree:
             # Files that cannot be read are not the accepted ones, but they may well be the rejected ones.
-            return decision if decision.rejected_version else decision._replace(version="")
-        decision = decision._replace(version=snapshot.require_version())
+            return decision if decision.rejected_version else decision.replace(version="")
+        decision = decision.replace(version=snapshot.require_version())
         if decision.version in {decision.accepted_version, decision.rejected_version}:
             # An undo makes a new worktree.
             with suppress(RefusedError):  # the stored one stays
-                decision = decision._replace(work=await self._describe_again(decision, snapshot))
+                decision = decision.replace(work=await self._describe_again(decision, snapshot))
             return decision
         if decision.covers(turn):  # without a turn, a landing or its undo may change the files and change them back
             return decision
@@ -167,7 +167,7 @@ class VersionTracker:
     async def _describe_again(self, decision: Decision, snapshot: changes.GitSnapshot) -> DecidedWork:
         work = await describe_work(self._core, snapshot, is_rejected=bool(decision.rejected_version))
         earlier = decision.work.commits if decision.work else ()  # the reflog that named them may have expired
-        return work._replace(commits=tuple(dict.fromkeys((*earlier, *work.commits))))
+        return work.replace(commits=tuple(dict.fromkeys((*earlier, *work.commits))))
 
     async def _read_if_changed(
         self, agent: AgentView, decision: Decision, turn: TurnMark

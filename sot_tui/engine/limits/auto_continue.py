@@ -57,7 +57,7 @@ class AutoContinuer:
         """Continue a limited agent at the reset, and after further stops until it has finished that turn."""
         async with self._records.lock:
             record = await self._records.find(agent) or ContinueRecord()
-            return await self._queue_continue(agent, record._replace(retries=0))
+            return await self._queue_continue(agent, record.replace(retries=0))
 
     async def run(self, mark_healthy: Callable[[], None]) -> None:
         terminals = self._core.get(TerminalServices)
@@ -125,7 +125,7 @@ class AutoContinuer:
 
     def _mark_handled(self, agent: AgentView, record: ContinueRecord, now: float) -> ContinueRecord:
         handled_at = max(now, agent.status(now).since or 0.0)  # the clock may have been set back since the stop
-        return record._replace(handled_at=handled_at, handled_turn=mark_present(self._core.fleet, agent, now))
+        return record.replace(handled_at=handled_at, handled_turn=mark_present(self._core.fleet, agent, now))
 
     async def _queue_continue(self, agent: AgentView, record: ContinueRecord) -> SendPromptResult:
         """Queue "continue" for the limit's reset or, if none lies ahead, after a delay that doubles with each retry."""
@@ -139,11 +139,11 @@ class AutoContinuer:
             delay = FIRST_RETRY_SECS * 2**record.retries
             continuation = Continuation(now + delay, session_id, record.retries + 1, MAX_RETRIES)
         handled = self._mark_handled(agent, record, now)
-        outcome = await self._prompts.send_continue(agent.id, continuation._replace(stopped_turn=handled.handled_turn))
+        outcome = await self._prompts.send_continue(agent.id, continuation.replace(stopped_turn=handled.handled_turn))
         if outcome.succeeded:
             # While an earlier "continue" is being sent, no other is queued. That one may have led to this stop.
             if (await self._prompts.wait_until_running()).has_accepted(outcome.id):
-                record = handled._replace(retries=continuation.retry)
+                record = handled.replace(retries=continuation.retry)
             await self._records.save(agent, record)
         return outcome
 

@@ -3,12 +3,13 @@
 import asyncio
 from collections.abc import Mapping
 from functools import partial
-from typing import Any, NamedTuple
+from typing import Any
 
 from sot_tui.base import paths
 from sot_tui.base.json_file import JsonFile
 from sot_tui.base.json_values import decode_stored, encode_value
 from sot_tui.base.race_points import notify_test_of_race_point
+from sot_tui.base.records import Record
 lazy from sot_tui.engine.core import EngineCore
 
 STOPPING = "stopping"
@@ -17,7 +18,7 @@ PROMPTING = "prompting"
 RETURNING = "returning"
 
 
-class AgentLaunch(NamedTuple):
+class AgentLaunch(Record):
     """The fields of a terminal that a hand-over replaces."""
 
     agent: str
@@ -26,7 +27,7 @@ class AgentLaunch(NamedTuple):
     program: str = ""
 
 
-class HandOver(NamedTuple):
+class HandOver(Record):
     """One hand-over of a terminal from its `first` agent to a `successor`, and the step that it has reached.
 
     The steps are `STOPPING`, `STARTING` and `PROMPTING`. `RETURNING` restores the first agent after a failure.

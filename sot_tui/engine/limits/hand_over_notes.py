@@ -48,7 +48,7 @@ def write_notes(core: EngineCore, agent: AgentView, path: str, first: AgentInPro
     """
     excerpt = read_agent_conversation(core, agent, {*_SPEAKERS, CALL}, MAX_CONVERSATION_CHARS)
     if denied := _find_denied_file(excerpt, first, successor):
-        excerpt = excerpt._replace(newest=tuple(entry for entry in excerpt.newest if entry.kind == PROMPT))
+        excerpt = excerpt.replace(newest=tuple(entry for entry in excerpt.newest if entry.kind == PROMPT))
     task = excerpt.first_prompt or (agent.row.task_first_line if agent.row else "")
     parts = [
         f"# Work taken over from {catalog.get_agent_definition(agent.kind).name}",

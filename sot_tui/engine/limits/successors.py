@@ -10,6 +10,8 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from functools import partial
 
+from msgspec.structs import asdict
+
 from sot_tui.agents import arguments, catalog, conversations, custom_agents
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.installed import find_installed_program
@@ -139,7 +141,7 @@ class HandOverService:
             argv = await self._in_thread(_try_sandbox, self._core.home, environ, row.cwd, successor.agent)
         except SotError as error:
             raise RefusedError(f"The sandbox of {_agent_name(successor)} does not work: {error.message}") from error
-        return successor._replace(arguments=argv)
+        return successor.replace(arguments=argv)
 
     async def _write_notes(self, row: Row, agent: AgentView, successor: AgentLaunch, path: str, caller_pid: int) -> str:
         rows = self._terminals.require_rows()
@@ -200,19 +202,19 @@ class HandOverService:
                 await self._write_notes(row, agent, hand_over.successor, hand_over.notes, self._callers.get(row.id, 0))
         conversation = await self._in_thread(self._find_conversation, row)
         await self._core.get(create_session_watcher).rescan_and_wait()  # so that no prompt goes to the old session
-        return hand_over._replace(step=STARTING, run=row.run, conversation=conversation)
+        return hand_over.replace(step=STARTING, run=row.run, conversation=conversation)
 
     async def _start(self, hand_over: HandOver) -> HandOver:
         rows = self._terminals.require_rows()
         (row, _) = self._find(hand_over.row)
         # An engine that was killed during this step may have started the successor already.
         if row.run == hand_over.run or row.agent != hand_over.successor.agent:
-            changes = {**hand_over.successor._asdict(), "agent_name": rows.addresses.get_mail_address(row)}
+            changes = {**asdict(hand_over.successor), "agent_name": rows.addresses.get_mail_address(row)}
             if refused := await rows.restarts.replace_agent(
                 row.id, changes, self._callers.get(row.id, 0), resumes=False
             ):
                 return self._give_up(hand_over, self._find(row.id)[0].activation_error or refused.message)
-        return hand_over._replace(step=PROMPTING)
+        return hand_over.replace(step=PROMPTING)
 
     async def _prompt(self, hand_over: HandOver) -> HandOver | None:
         """Queue the successor's first prompt, and wait until it is taken.
@@ -229,7 +231,7 @@ class HandOverService:
             prompt = queues.read_text(hand_over.prompt_id)
             if prompt and row.phase in FINAL_PHASES:
                 resumes = hand_over.resumes_first and not await self._in_thread(self._was_ended_by_user, row)
-                return self._give_up(hand_over._replace(resumes_first=resumes), row.ended or row.activation_error)
+                return self._give_up(hand_over.replace(resumes_first=resumes), row.ended or row.activation_error)
             if not prompt or (silent_secs > START_SECS and agent.session):  # then its queue tells what is wrong
                 break
             if silent_secs > START_SECS:
@@ -246,7 +248,7 @@ class HandOverService:
 
     def _give_up(self, hand_over: HandOver, reason: str) -> HandOver:
         failure = f"{_agent_name(hand_over.successor)} did not start ({reason})"
-        return hand_over._replace(step=RETURNING, run=self._find(hand_over.row)[0].run, failure=failure)
+        return hand_over.replace(step=RETURNING, run=self._find(hand_over.row)[0].run, failure=failure)
 
     async def _return(self, hand_over: HandOver) -> HandOver | None:
         """After a failed hand-over, give the terminal back to the first agent, and tell the user."""
@@ -276,7 +278,7 @@ class HandOverService:
         await self._in_thread(
             conversations.store_conversation_id, core.home, folder, first.agent, hand_over.conversation
         )
-        changes = first._asdict()
+        changes = asdict(first)
         if (
             definition.farewell and hand_over.conversation
         ):  # it would be looked up in the last run, which is the successor's
@@ -350,7 +352,7 @@ def _try_sandbox(home: CommHome, environ: Mapping[str, str], folder: str, agent:
     sandbox = get_adapter(agent).load_sandbox()
     table = custom_agents.load_agent_definitions(home.disk, environ).tables[agent]
     call = agent_shell.read_agent_shell(home, environ, folder, agent, "").call
-    program = find_installed_program(table._replace(program=call.program or table.program), call.environ)
+    program = find_installed_program(table.replace(program=call.program or table.program), call.environ)
     if sandbox is None or not program:
         raise RefusedError("it is not installed")
     argv = sandboxing.add_sandbox(sandbox, table, call, ())
@@ -362,7 +364,7 @@ def _allow_reading(successor: AgentLaunch, notes_folder: str) -> AgentLaunch:
     definition = catalog.get_agent_definition(successor.agent)
     kept = arguments.select_arguments_for_restart(definition, successor.arguments)
     reading = tuple(word.replace("{folder}", notes_folder) for word in definition.allow_reading)
-    return successor._replace(arguments=kept if set(reading) <= set(kept) else (*kept, *reading))
+    return successor.replace(arguments=kept if set(reading) <= set(kept) else (*kept, *reading))
 
 
 def _agent_name(agent: AgentLaunch) -> str:

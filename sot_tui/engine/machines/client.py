@@ -10,9 +10,10 @@ import secrets
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from functools import partial
-from typing import Any, NamedTuple, Self, cast
+from typing import Any, Self, cast
 
 from sot_tui.base.errors import SotError
+from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
 from sot_tui.client.machines import command_log, handshake
 from sot_tui.client.machines.status import (
@@ -47,7 +48,7 @@ FATE_WAIT_SECS = 5.0
 _READ_ONLY = "this dashboard is read-only"
 
 
-class LateCommandResultNotice(NamedTuple):
+class LateCommandResultNotice(Record):
     """A notice that tells the user the outcome of a command whose reply was lost with the connection."""
 
     text: str
@@ -57,7 +58,7 @@ class LateCommandResultNotice(NamedTuple):
     """Whether the daemon ran the command; None if that cannot be known."""
 
 
-class _CommandWithLostReply(NamedTuple):
+class _CommandWithLostReply(Record):
     """A command that was sent, but whose reply did not arrive."""
 
     command: Command[Any]
@@ -247,11 +248,11 @@ class RemoteEngineClient:
         """
         fleet = self._received
         if not self.status.is_connected:
-            fleet = self.fleet._replace(role=EngineRole.VIEWER, read_only_reason=self._explain_why_not_connected())
+            fleet = self.fleet.replace(role=EngineRole.VIEWER, read_only_reason=self._explain_why_not_connected())
         elif self._readonly:
-            fleet = fleet._replace(role=EngineRole.READ_ONLY, read_only_reason=_READ_ONLY)
+            fleet = fleet.replace(role=EngineRole.READ_ONLY, read_only_reason=_READ_ONLY)
         revision = self.fleet.revision + 1 if notify else self.fleet.revision
-        self.fleet = fleet._replace(revision=revision)
+        self.fleet = fleet.replace(revision=revision)
         if notify:
             for changed in tuple(self._listeners):
                 changed()

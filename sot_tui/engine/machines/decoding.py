@@ -3,6 +3,8 @@
 from types import MappingProxyType
 from typing import Any
 
+from msgspec.structs import astuple
+
 from sot_tui.base import json_values
 from sot_tui.base.errors import SotError
 from sot_tui.base.text import sanitize_line
@@ -22,21 +24,21 @@ def restrict_remote_fleet(before: Fleet, fleet: Fleet) -> Fleet:
 
     Sessions' tmux panes and attach commands are dropped, because they would be opened or run on this machine.
     """
-    if any(len(part) > ENTRIES_LIMIT for part in fleet if isinstance(part, MappingProxyType | tuple)):
+    if any(len(part) > ENTRIES_LIMIT for part in astuple(fleet) if isinstance(part, MappingProxyType | tuple)):
         raise ValueError(f"it lists more than {ENTRIES_LIMIT} entries")
     if fleet.sessions is not before.sessions:
         sessions = {key: _drop_local_parts(session) for key, session in fleet.sessions.items()}
-        fleet = fleet._replace(sessions=MappingProxyType(sessions))
+        fleet = fleet.replace(sessions=MappingProxyType(sessions))
     resting = {}
     for key, row in fleet.rows.items():
         safe_session = _drop_local_parts(row.last_session) if row.last_session else None
         if safe_session != row.last_session:
-            resting[key] = row._replace(last_session=safe_session)
-    return fleet._replace(rows=MappingProxyType({**fleet.rows, **resting})) if resting else fleet
+            resting[key] = row.replace(last_session=safe_session)
+    return fleet.replace(rows=MappingProxyType({**fleet.rows, **resting})) if resting else fleet
 
 
 def _drop_local_parts(session: Session) -> Session:
-    return session._replace(pane="", tmux_socket="", attach="")
+    return session.replace(pane="", tmux_socket="", attach="")
 
 
 def decode_stopped_terminal(reply: CollectedReply) -> TerminalUnavailable:

@@ -7,10 +7,11 @@ other machine is untrusted: its requests are ignored, every buffer is bounded, a
 import asyncio
 from collections.abc import Callable, Mapping
 from contextlib import suppress
-from typing import Any, NamedTuple, Self
+from typing import Any, Self
 lazy from subprocess import Popen
 
 from sot_tui.base import json_values
+from sot_tui.base.records import Record
 from sot_tui.client.machines import ssh, untrusted
 from sot_tui.client.machines.ssh import read_ssh_timeouts
 from sot_tui.client.machines.status import MachineUnreachable
@@ -34,7 +35,7 @@ _INLINE_CHARS = 2000
 _EXIT_SECS = 1.0
 
 
-class MachineListeners(NamedTuple):
+class MachineListeners(Record):
     """The callbacks for the events that another machine's daemon sends."""
 
     on_fleet: Callable[[Fleet, float], None]

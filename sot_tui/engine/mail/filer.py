@@ -16,10 +16,10 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
-from typing import NamedTuple
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.errors import UsageError
+from sot_tui.base.records import Record
 from sot_tui.client import client as wire, endpoints, topology
 from sot_tui.client.links import FORWARD_GRACE_SECS, NOT_HERE
 from sot_tui.comm import frames, inbox, inbox_lock, mounts, names, registry
@@ -37,7 +37,7 @@ FORWARD_DEADLINE_SECS = FORWARD_GRACE_SECS
 """The same deadline for messages forwarded from or to another daemon, which waits this long plus the lock wait."""
 
 
-class DeliveryRequest(NamedTuple):
+class DeliveryRequest(Record):
     """A message to append to an inbox."""
 
     sender: str
@@ -97,7 +97,7 @@ class _LocalAppendRoute:
 _Outcome = InboxDeliverySuccess | InboxDeliveryFailure | _RecipientNotInRegistry | _ForwardToHubRoute
 
 
-class _PendingInboxDelivery(NamedTuple):
+class _PendingInboxDelivery(Record):
     """A message waiting to be appended to an inbox with the next batch."""
 
     request: DeliveryRequest
@@ -151,7 +151,7 @@ class InboxDeliverer:
 
         The batch starts at once unless another one for that destination is still being written.
         """
-        route = request._replace(sender="", text="", broadcast=False)
+        route = request.replace(sender="", text="", broadcast=False)
         pending = _PendingInboxDelivery(request, started_at, asyncio.get_running_loop().create_future())
         if route in self._waiting:
             self._waiting[route].append(pending)

@@ -235,7 +235,7 @@ class HubLink:
         try:
             request = mail.parse_delivery_request(frame.payload)
             # Whatever its flags, a message that arrives over the link is never forwarded.
-            outcome = await self._filer.deliver_message(request._replace(forwarded=True, offered=True))
+            outcome = await self._filer.deliver_message(request.replace(forwarded=True, offered=True))
         except InvalidRequestPayload as error:
             message = str(error)
         except Exception as unexpected:  # noqa: BLE001  (top level of a request: report any error to the hub)

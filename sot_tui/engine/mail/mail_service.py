@@ -285,7 +285,7 @@ class MailService:
             shown.append(line)
         if not shown:
             return batch.warning  # the note would be repeated until the cursor is written
-        moved = inbox.save_read_position(self._home, handle, batch._replace(lines=shown))
+        moved = inbox.save_read_position(self._home, handle, batch.replace(lines=shown))
         if isinstance(moved, inbox.ReadPositionNotSaved):
             return moved.message
         return batch.warning or batch.note
@@ -349,7 +349,7 @@ def parse_message(
         timestamp = ""
     else:
         if frame.to == frames.PROMPT_COPY:
-            frame = frame._replace(to=inbox)
+            frame = frame.replace(to=inbox)
             read = True
         text = frame.msg
         kind = classify_message(frame, inbox)

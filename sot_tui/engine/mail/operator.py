@@ -7,9 +7,9 @@ since states such as "working" apply only to agents.
 """
 
 from collections.abc import Mapping
-from typing import NamedTuple
 
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.records import Record
 from sot_tui.comm import names, registry
 from sot_tui.engine.client import CommandOutcome
 from sot_tui.identity import joining, operators, session_identity
@@ -17,7 +17,7 @@ from sot_tui.identity.session_identity import SessionIdentity, UserIdentityFileA
 lazy from sot_tui.comm.home import CommHome
 
 
-class UserMailIdentity(NamedTuple):
+class UserMailIdentity(Record):
     """The user's address, with the identity file and project folder that it is tied to."""
 
     handle: str

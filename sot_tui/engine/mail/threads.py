@@ -7,9 +7,9 @@ from collections import defaultdict
 from collections.abc import Iterable, Sequence, Set as AbstractSet
 from dataclasses import replace
 from functools import lru_cache
-from typing import NamedTuple
 
 from sot_tui.base.errors import UnreadableError
+from sot_tui.base.records import Record
 from sot_tui.comm import questions
 from sot_tui.comm.inbox_index import InboxIndex
 from sot_tui.comm.thread_order import IndexedLine, ThreadOrder
@@ -43,7 +43,7 @@ _CACHED_ORDERS = 16
 _PREVIEW_CHARS = 200
 
 
-class _NewMail(NamedTuple):
+class _NewMail(Record):
     """Lines of the user's inbox."""
 
     unshown: AbstractSet[int] = frozenset()

@@ -5,8 +5,7 @@ model's last request, and a model at work may put it off. So when the turn is ov
 and whatever is still unread is announced as it would be to any idle session.
 """
 
-from typing import NamedTuple
-
+from sot_tui.base.records import Record
 from sot_tui.identity import announced_mail
 lazy from sot_tui.agents.adapters.server import AgentServer
 lazy from sot_tui.agents.sessions.session import Session
@@ -14,7 +13,7 @@ lazy from sot_tui.comm.home import CommHome
 lazy from sot_tui.comm.inbox import UnreadCount
 
 
-class _TurnNotice(NamedTuple):
+class _TurnNotice(Record):
     turn: str
     read_lines: int
     """The inbox's lines up to the newest message that were not unread. A poll makes it grow."""

@@ -7,10 +7,10 @@ does not always show the mode, so `engine.mail.waking` asks the settings too.
 import re
 from collections.abc import Mapping
 from contextlib import suppress
-from typing import NamedTuple
 
 from sot_tui.agents import catalog, conversations
 from sot_tui.base import paths
+from sot_tui.base.records import Record
 from sot_tui.engine.terminals.environment import agent_accounts
 lazy from sot_tui.comm.home import CommHome
 lazy from sot_tui.engine.terminals.row import Row
@@ -21,7 +21,7 @@ _SETS_VIM = re.compile(rb'"editorMode"\s*:\s*"vim"|"vimMode"\s*:\s*true')
 """A setting that turns on an agent's vim mode, such as `"editorMode": "vim"`."""
 
 
-class _CachedSetting(NamedTuple):
+class _CachedSetting(Record):
     signature: tuple[int, int, int]
     """The file's modification time, size and inode when it was read."""
     enables_vim: bool

@@ -10,11 +10,11 @@ gets at most an Enter. No other code types without a request from the user, and 
 import asyncio
 from collections.abc import Callable, Mapping
 from contextlib import AsyncExitStack
-from typing import NamedTuple
 
 from sot_tui.agents.input_boxes import SHELL_MODE
 from sot_tui.base.clock import parse_timestamp
 from sot_tui.base.errors import UnreadableError
+from sot_tui.base.records import Record
 from sot_tui.comm import inbox, registry
 from sot_tui.comm.registry_json import Registry
 from sot_tui.engine.client import InboxMessage, MessageKind, YesNoUnknown
@@ -76,7 +76,7 @@ _LASTING_REASONS = prompt.DRAFT_REASONS | {SHELL_MODE, policy.VIM, prompt.TOO_NA
 """What keeps the line from being typed until the user does something about it."""
 
 
-class AnnouncedInboxRange(NamedTuple):
+class AnnouncedInboxRange(Record):
     """The first and last inbox line of the messages that an agent was woken up to read."""
 
     first: int
@@ -434,7 +434,7 @@ class WakeService:
         now = self._monotonic_now()
         previous = self._last_wakes.get(handle)
         if previous is not None:
-            self._last_wakes[handle] = previous._replace(enter_pending=False, not_before=now + policy.ENTER_AGAIN_SECS)
+            self._last_wakes[handle] = previous.replace(enter_pending=False, not_before=now + policy.ENTER_AGAIN_SECS)
         elif counted.unread:
             self._last_wakes[handle] = LastWakeRecord(counted.newest, now, not_before=now + policy.ENTER_AGAIN_SECS)
         self._log(f"agent '{row.slug}': woke @{handle}, {counted.unread} unread", True)
@@ -449,13 +449,13 @@ class WakeService:
         if last_wake is None:
             return reason
         if attempt.enter_pending and not last_wake.enter_pending:
-            self._last_wakes[handle] = last_wake._replace(enter_pending=True)
+            self._last_wakes[handle] = last_wake.replace(enter_pending=True)
         elif attempt.found_free and last_wake.enter_pending:
             # The line has left the input box, so no Enter is pending. The same mail is announced again only after ten
             # minutes.
             had_enter = bool(last_wake.not_before)
             is_lost = not had_enter or attempt.user_typed_at >= last_wake.at
-            self._last_wakes[handle] = last_wake._replace(enter_pending=False, is_lost=is_lost)
+            self._last_wakes[handle] = last_wake.replace(enter_pending=False, is_lost=is_lost)
         return reason
 
     # -- facts about a row ---------------------------------------------------------------------------------------------

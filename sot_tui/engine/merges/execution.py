@@ -101,11 +101,11 @@ class _MergeAttempt:
             fetcher=self._fetcher,
             for_request=self._is_for_request,
         )
-        plan = plan._replace(rows=tuple(occupant for occupant in plan.rows if occupant.row in shown.rows))
+        plan = plan.replace(rows=tuple(occupant for occupant in plan.rows if occupant.row in shown.rows))
         if removes:
-            return plan._replace(keep_reason="", keep_reason_if_committed="")
+            return plan.replace(keep_reason="", keep_reason_if_committed="")
         reason = "the plan said that it would stay"
-        return plan._replace(
+        return plan.replace(
             keep_reason=plan.keep_reason or reason, keep_reason_if_committed=plan.keep_reason_if_committed or reason
         )
 
@@ -208,7 +208,7 @@ class _MergeAttempt:
         if plan.commit_subjects or plan.source.head != record.tip:
             return f"Its folder stays: {shown.branch} has changed since"
         # The merge has landed, so it is too late to cancel.
-        context = self._context._replace(is_cancelled=lambda: False)
+        context = self._context.replace(is_cancelled=lambda: False)
         return steps.clean_up_landed_merge(context, plan, plans.MergeOptions(record.method))
 
 

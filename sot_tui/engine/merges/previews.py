@@ -6,9 +6,9 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from itertools import product
 from types import MappingProxyType
-from typing import NamedTuple
 
 from sot_tui.base.errors import SotError
+from sot_tui.base.records import Record
 from sot_tui.base.task_text import make_commit_subject
 from sot_tui.engine.command_types.merges import (
     MergeDigest,
@@ -38,7 +38,7 @@ lazy from sot_tui.agents.occupant import AgentOrShellInFolder
 lazy from sot_tui.comm.home import CommHome
 
 
-class AgentToMerge(NamedTuple):
+class AgentToMerge(Record):
     """An agent to plan a merge for. Its folder is empty if it has none on this machine."""
 
     key: str

@@ -214,7 +214,7 @@ class MergeQueue:
             if text:
                 text = self.name_tasks_in(text, job.progress.repository)
                 self._update_job(
-                    job.id, progress=job.progress._replace(state=state, text=text, since=now, request_branch="")
+                    job.id, progress=job.progress.replace(state=state, text=text, since=now, request_branch="")
                 )
             else:  # an update took it out
                 del self._jobs[job.id]
@@ -229,7 +229,7 @@ class MergeQueue:
         offered = {offer.new for offer in offers.values()}
         ended = [job for job in self._jobs.values() if job.progress.is_offered and job.progress.commit not in offered]
         for job in ended:
-            self._update_job(job.id, progress=job.progress._replace(is_offered=False))
+            self._update_job(job.id, progress=job.progress.replace(is_offered=False))
             if text := landed.get(job.request.shown.folder):
                 self._set_job_state(job.id, MergeState.MERGED, self.name_tasks_in(text, job.progress.repository))
             else:
@@ -252,7 +252,7 @@ class MergeQueue:
             if merge.state is MergeState.FAILED and has_same_target and is_affected:
                 self._update_job(
                     job.id,
-                    progress=merge._replace(has_fix_prompt=False),
+                    progress=merge.replace(has_fix_prompt=False),
                     fix_prompt="",
                     failure=None,
                     ran_without_files=False,
@@ -380,7 +380,7 @@ class MergeQueue:
         await self._save_jobs()
         # The dashboard's environment is not stored, so it is missing after a restart.
         environ = self._environments.get(jobs[0].progress.batch) or await self.workers.read_environment(0)
-        task = {"task": "land", "jobs": [job._replace(output=()) for job in jobs]}
+        task = {"task": "land", "jobs": [job.replace(output=()) for job in jobs]}
         handlers = {"progress": show_progress, "leftovers": save_leftovers, "staying": record_staying}
         results = await self.workers.run(tuple[MergeResult, ...], environ, task, **handlers)
         return dict(zip(ids, results, strict=True))
@@ -403,7 +403,7 @@ class MergeQueue:
             text = self.name_tasks_in(message, job.progress.repository)
         now = self._core.home.clock.now()
         agent = get_roster(self._core.fleet).find(job.progress.agent_id)
-        progress = job.progress._replace(
+        progress = job.progress.replace(
             state=state,
             turn=mark_present(self._core.fleet, agent, now) if agent else None,
             text=text,
@@ -454,7 +454,7 @@ class MergeQueue:
                 self._is_loaded = True
 
     def _update_job(self, job_id: str, **fields: Any) -> None:
-        self._jobs[job_id] = self._jobs[job_id]._replace(**fields)
+        self._jobs[job_id] = self._jobs[job_id].replace(**fields)
 
     def _set_job_state(self, job_id: str, state: MergeState, text: str) -> None:
         self._set_state_of_jobs([job_id], state, text)
@@ -462,7 +462,7 @@ class MergeQueue:
     def _set_state_of_jobs(self, ids: Iterable[str], state: MergeState, text: str) -> None:
         for key in ids:
             merge = self._jobs[key].progress
-            progress = merge._replace(state=state, text=_describe_step(merge, text), since=self._core.home.clock.now())
+            progress = merge.replace(state=state, text=_describe_step(merge, text), since=self._core.home.clock.now())
             self._update_job(key, progress=progress)
         self._publish_progress()
 
@@ -470,7 +470,7 @@ class MergeQueue:
         merges = {key: job.progress for key, job in self._jobs.items()}
         for key, merge in merges.items():
             if merge.state is MergeState.MERGED and merge.commit in self._undo_steps:
-                merges[key] = merge._replace(text=self._undo_steps[merge.commit])
+                merges[key] = merge.replace(text=self._undo_steps[merge.commit])
         self._core.update_fleet(merges=merges)
 
     async def _save_jobs(self) -> None:

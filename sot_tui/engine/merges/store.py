@@ -3,10 +3,11 @@
 import json
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
-from typing import Any, NamedTuple
+from typing import Any
 
 from sot_tui.base import json_values
 from sot_tui.base.errors import RefusedError, UnreadableError
+from sot_tui.base.records import Record
 from sot_tui.engine.command_types.merges import ConfirmedMergeRequest
 from sot_tui.fleet.lifecycle.merge_file import open_merge_file
 from sot_tui.fleet.merges import MergeQueueEntry
@@ -14,7 +15,7 @@ from sot_tui.git.merges.context import MergeFailureReason
 lazy from sot_tui.base.disk import Disk
 
 
-class MergeJob(NamedTuple):
+class MergeJob(Record):
     """One merge in the queue, with everything that is needed to continue it after a restart.
 
     The field names are stored, so renaming one needs a migration.

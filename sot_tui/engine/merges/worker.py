@@ -92,7 +92,7 @@ def _land_jobs(engine: WorkerConnection, context: MergeContext, task: dict[str, 
             with suppress(RefusedError):  # the next progress report finds that the engine has gone
                 engine.call_engine_function("staying", failures)
 
-    context = context._replace(
+    context = context.replace(
         on_staying=report_staying,
         on_output=reporter.add_output,
         on_stage=reporter.set_stage,

@@ -223,7 +223,7 @@ class PhoneButtonService:
         marks = await self._core.run_in_thread("storage", UserPreferencesFile(self._home, self._core.environ).read)
         label = build_agent_label(self._core.fleet, agent, marks)
         if request.asker:
-            label = label._replace(name=f"{label.name} ({request.asker})")
+            label = label.replace(name=f"{label.name} ({request.asker})")
         name = label.as_sender if request.channel == MAIL else label.name_and_title
         title = f"{sanitize_line(name, 64)} · {self._pusher.host}"
         tag = self._offers.choose_push_reference_number(key, self._collect_pending_requests().keys() | self._missed)

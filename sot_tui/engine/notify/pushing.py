@@ -14,6 +14,8 @@ from contextlib import suppress
 from functools import cache, partial
 from typing import Any
 
+from msgspec.structs import astuple
+
 from sot_tui.agents import catalog
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError, UnreadableError
@@ -171,7 +173,7 @@ class PushService:
             say=ignore_dry_run_line,
             warn=log_if_error,
         )
-        channel = setup.channel._replace(
+        channel = setup.channel.replace(
             has_buttons=self._is_event_answerable_by_phone, is_checked=self._is_turn_checked
         )
         hook_server = server.NotifyServer(channel, log_if_error, cancel=setup.cancel, drain_secs=DRAIN_SECS)
@@ -258,7 +260,7 @@ class PushService:
                 sent = self.sender.send(notice, actions, sequence)
             else:
                 sent = decision_log.PushSendResult(delivered=False)
-            decision_log.log_engine_push_result(self._home, self._state_dir, about, notice._replace(body=""), sent)
+            decision_log.log_engine_push_result(self._home, self._state_dir, about, notice.replace(body=""), sent)
             return sent.delivered
 
         return await self._push_thread.run(send_and_log_push)
@@ -389,7 +391,7 @@ class PushService:
 
         new_lines, fingerprints = self._find_new_inbox_lines(record, handle, total)
         opened = opened_mail.read_marks(self._home, paths.tui_state_folder(self._environ)) if new_lines else ()
-        unopened = (line for line in new_lines if opened_mail.OpenedMark(handle, *line.at) not in opened)
+        unopened = (line for line in new_lines if opened_mail.OpenedMark(handle, *astuple(line.at)) not in opened)
         lines_to_push = [line for line in unopened if not gets_push_with_buttons(line)]
         find_program = partial(labels.find_program_at_address, fleet)
         return engine_pushes.queue_mail_pushes(

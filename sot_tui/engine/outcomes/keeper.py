@@ -3,10 +3,10 @@
 import os
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from typing import NamedTuple
 
 from sot_tui.base.errors import SotError, describe_error
 from sot_tui.base.program import shell_quote
+from sot_tui.base.records import Record
 from sot_tui.fleet import labels
 from sot_tui.fleet.checks.morning import read_cost
 from sot_tui.fleet.lifecycle.records import MissingFolder
@@ -37,7 +37,7 @@ def label_planned_task(stored: StoredTask) -> TaskLabel:
     return TaskLabel(task.id, task.title, stored.keys or (fingerprint(task.text),), task.planned_at)
 
 
-class _Place(NamedTuple):
+class _Place(Record):
     """The linked worktree that has, or had, an agent's folder."""
 
     top: str
@@ -155,7 +155,7 @@ class WorkKeeper:
         if stamp == earlier and not is_retry_due:
             return
         self._stamps[place.top] = stamp
-        label = _describe_task(agent, stored)._replace(finished_at=max(ends) or None)
+        label = _describe_task(agent, stored).replace(finished_at=max(ends) or None)
         try:
             if not _is_recorded(place, label, head, is_merged=is_merged):
                 recording.record_work(place.top, label)
@@ -222,7 +222,7 @@ def _get_checked_commit(agent: AgentView) -> str | None:
 
 def _describe_task(agent: AgentView, stored: StoredTask | None) -> TaskLabel:
     label = label_planned_task(stored) if stored else TaskLabel(agent.task_id)
-    return label._replace(
+    return label.replace(
         title=label.title or labels.build_agent_label_from_unique_name(agent, "", "").title,
         is_rejected=_is_rejected(agent),
         checked_commit=_get_checked_commit(agent),

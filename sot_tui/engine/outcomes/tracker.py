@@ -86,7 +86,8 @@ class OutcomeTracker:
 
     async def _listen_to_turns(self) -> None:
         with self._core.turns.listen(Turn.STIRRED, Turn.ENDED) as events:
-            while event := await events.get():
+            while True:
+                event = await events.get()
                 if _may_have_task(event.agent):
                     self._changed.set()
 

@@ -83,7 +83,7 @@ class AgentChoice:
         by_line = dict(request.agent_by_line)
         sharing = [request.agent, request.shared_with]
         if self._check and self.allows_check:
-            tasks = [task._replace(allowed_check=task.format_check(self._check)) for task in tasks]
+            tasks = [task.replace(allowed_check=task.format_check(self._check)) for task in tasks]
         assigned = []
         for task, line in zip(tasks, lines, strict=True):
             if line in by_line or not request.shared_with:
@@ -155,11 +155,11 @@ class AgentChoice:
 
     def _compare(self, agent: TaskAgent, usual: UsualWay) -> TaskAgent:
         """Warn of what guards the agent less than usual, and have its tasks remember that for their landing."""
-        call = self._calls[agent.key]._replace(environ=self.environments[agent.key])
+        call = self._calls[agent.key].replace(environ=self.environments[agent.key])
         is_guarded = usual_way.is_guarded(self._known.tables[agent.key], call, agent.arguments, self._project)
         weaker = list(guards.compare_agent(usual, agent, is_guarded=is_guarded))
         self.warnings += (guard.warning for guard in weaker)
-        return agent._replace(weaker_guards=tuple(guard.reminder for guard in weaker))
+        return agent.replace(weaker_guards=tuple(guard.reminder for guard in weaker))
 
     def _build_agent(self, key: str) -> TaskAgent:
         request = self._request
@@ -173,11 +173,11 @@ class AgentChoice:
         agent = TaskAgent(key, request.account if is_own else "", argv, find_login_folder(key, self.environments[key]))
         sandbox = get_adapter(key).load_sandbox()
         if self.mode == SANDBOX and sandbox:
-            return agent._replace(arguments=self._confine(table, sandbox, argv), mode=SANDBOX)
+            return agent.replace(arguments=self._confine(table, sandbox, argv), mode=SANDBOX)
         if is_own and self.mode == EDITS_AND_CHECK:
-            return agent._replace(arguments=self._allow_edits(table, argv), mode=self.mode)
+            return agent.replace(arguments=self._allow_edits(table, argv), mode=self.mode)
         if is_own and self.mode not in {USUAL, SANDBOX}:
-            return agent._replace(arguments=permission_modes.apply_start_mode(table, argv, self.mode), mode=self.mode)
+            return agent.replace(arguments=permission_modes.apply_start_mode(table, argv, self.mode), mode=self.mode)
         return agent
 
     def _allow_edits(self, table: AgentDefinition, argv: Argv) -> Argv:
@@ -194,7 +194,7 @@ class AgentChoice:
         environ = self.environments[table.key]
         try:
             argv = sandboxing.add_sandbox(sandbox, table, call, argv)
-            program = find_installed_program(table._replace(program=call.program or table.program), environ)
+            program = find_installed_program(table.replace(program=call.program or table.program), environ)
             _try_sandbox(table.key, program, tuple(environ.items()), self._project, self._trial_period)
         except RefusedError as error:
             self.warnings.append(warnings.warn_of_broken_sandbox(table.name, error.message, self.mode_without_sandbox))

@@ -127,7 +127,7 @@ async def _plan_tasks(context: CommandContext, command: PlanTasks) -> TaskPlan:
     return TaskPlan(
         succeeded=True,
         message=await _describe_night(context, command, warnings, list(choice.agents)),
-        tasks=tuple(task._replace(text=task.title) for task in tasks),
+        tasks=tuple(task.replace(text=task.title) for task in tasks),
         warnings=warnings,
         reading=draft.reading,
         shown_text=shown.text if shown else "",
@@ -176,7 +176,7 @@ def _complete_tasks(
     """Add what only a stored task needs."""
     last_turn = TurnMark(core.fleet.last_turn_number)
     pairs = zip(stored, draft.keys, strict=True)
-    return [task._replace(size=command.size, keys=keys, planned_after=last_turn) for task, keys in pairs]
+    return [task.replace(size=command.size, keys=keys, planned_after=last_turn) for task, keys in pairs]
 
 
 async def _plan_on_server(context: CommandContext, command: PlanTasks) -> TaskPlan:
@@ -189,7 +189,7 @@ async def _plan_on_server(context: CommandContext, command: PlanTasks) -> TaskPl
         draft = await context.in_thread(partial(planning.draft_plan, core, core.environ, command, store.contents))
     if not draft.tasks:
         return TaskPlan(command.preview, draft.why_empty, reading=draft.reading)
-    tasks = tuple(task._replace(text=task.title) for task in draft.tasks)
+    tasks = tuple(task.replace(text=task.title) for task in draft.tasks)
     here = TaskPlan(succeeded=True, message="", tasks=tasks, warnings=draft.warnings, reading=draft.reading)
     shells = await usual_way.read_shells(context, command, agent_choice.list_requested_agents(command))
     forwarded = replace(
@@ -289,18 +289,18 @@ async def _change_task(context: CommandContext, command: ChangeTask) -> CommandO
         check_limits([other.text for other in {**context.core.fleet.planned_tasks, task.id: task}.values()])
         if command.when is not None:
             plan = UsagePlan(task.agent, stored.login)
-            task = task._replace(when=await context.get(ConditionJudge).resolve(command.when, task.folder, plan))
+            task = task.replace(when=await context.get(ConditionJudge).resolve(command.when, task.folder, plan))
         if not command.step:
-            stored = stored._replace(stage=WAITING)
-            task = task._replace(note="", is_held=False, held_since=None)
+            stored = stored.replace(stage=WAITING)
+            task = task.replace(note="", is_held=False, held_since=None)
         # Tasks that need the user are listed elsewhere, so a move passes over them.
         order = [other for other in store.tasks.values() if other.task.id == task.id or _is_in_line(other)]
         positions = [other.task.position for other in order]
         index = positions.index(task.position)
         del order[index]
-        order.insert(min(len(order), max(0, index + command.step)), stored._replace(task=task))
+        order.insert(min(len(order), max(0, index + command.step)), stored.replace(task=task))
         pairs = zip(order, positions, strict=True)
-        await store.save(*(other._replace(task=other.task._replace(position=position)) for other, position in pairs))
+        await store.save(*(other.replace(task=other.task.replace(position=position)) for other, position in pairs))
     return CommandOutcome(succeeded=True)
 
 
@@ -310,7 +310,7 @@ def _replace_text(task: PlannedTask, text: str) -> PlannedTask:
     title = (
         task.list_title if is_same_line or not task.list_title else sanitize_line(text.partition("\n")[0], TITLE_CHARS)
     )
-    return task._replace(text=text if begins_with_command(task.text) else quote_command(text), list_title=title)
+    return task.replace(text=text if begins_with_command(task.text) else quote_command(text), list_title=title)
 
 
 def _is_in_line(stored: StoredTask) -> bool:

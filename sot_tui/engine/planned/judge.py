@@ -95,7 +95,7 @@ class ConditionJudge:
         if condition.kind not in KINDS or not 0 <= condition.at < now + _MAX_AHEAD_SECS:
             raise RefusedError("that start condition is unknown here, or more than a year away")
         if condition.kind == RESET:
-            return condition._replace(at=self._find_next_reset(waiter, plan))
+            return condition.replace(at=self._find_next_reset(waiter, plan))
         if condition.kind not in {AFTER, MERGED, NEXT_TURN}:
             return condition
         marks = await core.pool.run(UserPreferencesFile(core.home, core.environ).read)
@@ -103,7 +103,7 @@ class ConditionJudge:
         name = labels.display_name(core.fleet, agent)
         task = agent.planned_task
         since = condition.at if condition.kind == NEXT_TURN else now
-        condition = condition._replace(at=since, name=name, folder=task.folder if task else agent.work_folder)
+        condition = condition.replace(at=since, name=name, folder=task.folder if task else agent.work_folder)
         if readiness.would_wait_for_itself(core.fleet, waiter, condition.folder):
             raise RefusedError(f"waiting for {name} would make a cycle, in which nothing starts")
         if task:

@@ -9,11 +9,11 @@ import signal
 from collections import Counter
 from collections.abc import Iterable
 from contextlib import suppress
-from typing import NamedTuple
 
 from sot_tui.agents import catalog
 from sot_tui.base import processes
 from sot_tui.base.process_proof import UNREADABLE_FIELD
+from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
 from sot_tui.git.git import SETUP_VARIABLE
 lazy from sot_tui.comm.home import CommHome
@@ -27,7 +27,7 @@ _NAME_CHARS = 60
 _LISTED = 3
 
 
-class _Leftover(NamedTuple):
+class _Leftover(Record):
     pid: int
     start: str
     """The process's start time, which proves that the pid has not been reused."""

@@ -1,10 +1,10 @@
 """Holds an agent's tasks while its program is missing, as for a moment during an upgrade, and notices its return."""
 
 from collections.abc import Mapping
-from typing import NamedTuple
 
 from sot_tui.agents import catalog
 from sot_tui.agents.installed import find_installed_program
+from sot_tui.base.records import Record
 from sot_tui.fleet.planned.conditions import ConditionVerdict
 lazy from sot_tui.engine.core import EngineCore
 lazy from sot_tui.fleet.planned.values import PlannedTask
@@ -15,7 +15,7 @@ PATIENCE_SECS = 600.0
 """A program that is missing for this long is not being upgraded, so the first task that it holds needs the user."""
 
 
-class MissingProgram(NamedTuple):
+class MissingProgram(Record):
     agent: str
     program: str
     environ: Mapping[str, str]
@@ -46,7 +46,7 @@ class MissingPrograms:
         for missing in list(self._by_agent.values()):
             if self._clock.monotonic() < missing.since + RETRY_SECS:
                 continue
-            definition = catalog.get_agent_definition(missing.agent)._replace(program=missing.program)
+            definition = catalog.get_agent_definition(missing.agent).replace(program=missing.program)
             if await self._core.pool.run(find_installed_program, definition, missing.environ):
                 del self._by_agent[missing.agent]
 

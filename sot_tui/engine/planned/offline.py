@@ -40,7 +40,7 @@ def list_warnings(tasks: Sequence[PlannedTask]) -> Iterator[PlanWarning]:
 def add_issues(task: PlannedTask, quotations: Mapping[int, str]) -> PlannedTask:
     """Append the quotation of each issue that a task names, as the prompt box completes `#12`."""
     own = (quotations[number] for number in _list_unquoted_issues(task.text) if number in quotations)
-    return task._replace(text="\n\n".join((task.text, *map(str.rstrip, own))))
+    return task.replace(text="\n\n".join((task.text, *map(str.rstrip, own))))
 
 
 def _list_unquoted_issues(text: str) -> list[int]:

@@ -2,9 +2,9 @@
 
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
-from typing import NamedTuple
 
 from sot_tui.agents.sessions.turn_mark import TurnMark
+from sot_tui.base.records import Record
 from sot_tui.fleet.planned import readiness
 from sot_tui.fleet.planned.values import STARTING_NOTE
 from sot_tui.fleet.roster import get_roster
@@ -16,7 +16,7 @@ RESERVATION_SECS = 10.0
 """How long an agent may look idle between a delivered prompt and its turn."""
 
 
-class _Reservation(NamedTuple):
+class _Reservation(Record):
     made_after: TurnMark
     deadline: float
     """On the monotonic clock."""

@@ -3,11 +3,13 @@
 import os
 from collections.abc import Container, Mapping, Sequence
 from dataclasses import replace
-from typing import NamedTuple
+
+from msgspec.structs import astuple
 
 from sot_tui.agents.definition import expand_home
 from sot_tui.agents.prompts.prompt_file import read_prompt_file
 from sot_tui.base.errors import RefusedError, UsageError
+from sot_tui.base.records import Record
 from sot_tui.base.task_text import make_unique, make_worktree_name
 from sot_tui.base.user_input import resolve_typed_path
 from sot_tui.engine.planned import offline
@@ -33,7 +35,7 @@ lazy from sot_tui.fleet.planned.task_file import TaskFileContents
 lazy from sot_tui.fleet.planned.warnings.values import PlanWarning
 
 
-class DraftPlan(NamedTuple):
+class DraftPlan(Record):
     """The tasks that a request would create, with the warnings about them. Nothing has been stored yet."""
 
     tasks: Sequence[PlannedTask] = ()
@@ -63,7 +65,7 @@ def draft_plan(core: EngineCore, environ: Mapping[str, str], request: PlanTasks,
         raise RefusedError(refused.message)
     request = replace(request, root=os.path.realpath(root))
     top = session_identity.find_project(core.home, {}, request.root).folder
-    listed = [ReadTask(*task) for task in request.tasks]
+    listed = [ReadTask(*astuple(task)) for task in request.tasks]
     warnings = []
     report = None
     earlier_lines: tuple[tuple[str, str, str], ...] = ()
@@ -75,7 +77,7 @@ def draft_plan(core: EngineCore, environ: Mapping[str, str], request: PlanTasks,
             reading = ListReading(source, earlier.find)
         except UsageError as error:
             return DraftPlan(why_empty=error.message)
-        chosen = request.source._replace(
+        chosen = request.source.replace(
             text="" if request.source.text else source.text, run=reading.run, nested=reading.nested
         )
         report = ListReport(chosen, reading.list_lines(), reading.describe(), reading.first_nested)
@@ -90,7 +92,7 @@ def draft_plan(core: EngineCore, environ: Mapping[str, str], request: PlanTasks,
     if slashed and not request.commands:
         commands = (task.text.split()[0] for task in slashed)
         warnings.append(list_warnings.warn_of_commands(commands, slashed[0].line))
-        listed = [task._replace(text=quote_command(task.text)) for task in listed]
+        listed = [task.replace(text=quote_command(task.text)) for task in listed]
     tasks = _build_tasks(core.home, request, top, listed, [stored.task for stored in known.tasks])
     if move := describe_move(core.environ, top):
         warnings.insert(0, list_warnings.warn_of_moved_project(move.sentence, move.advice))
@@ -101,7 +103,7 @@ def draft_plan(core: EngineCore, environ: Mapping[str, str], request: PlanTasks,
     if request.attach_files:
         store = open_attachment_store(core)
         notes = {place: lacking.attach(task, store) for place, task in zip(places, tasks, strict=True)}
-    tasks = [task._replace(text=task.text + notes.get(place, "")) for place, task in zip(places, tasks, strict=True)]
+    tasks = [task.replace(text=task.text + notes.get(place, "")) for place, task in zip(places, tasks, strict=True)]
     tasks = [offline.add_issues(task, dict(request.issues)) for task in tasks]
     keys = [task.keys for task in listed]
     return DraftPlan(
@@ -132,7 +134,7 @@ def _load_list(source: TaskList, root: str, top: str, environ: Mapping[str, str]
     path = os.path.realpath(resolve_typed_path(source.path, environ, root))
     if not (source.text or os.path.isfile(path)):
         raise RefusedError(f"there is no file {path}")
-    return source._replace(text=source.text or read_prompt_file(path), path=path.removeprefix(f"{top}/"))
+    return source.replace(text=source.text or read_prompt_file(path), path=path.removeprefix(f"{top}/"))
 
 
 def _build_tasks(
@@ -179,21 +181,22 @@ def _build_tasks(
         time_limit_secs=max(0, request.time_limit or 0),
     )
     tasks: list[PlannedTask] = []
-    for text, parent, title, *_ in listed:
+    for item in listed:
+        text, parent, title = item.text, item.parent, item.title
         name = chosen or make_unique(make_worktree_name(common.name or title or text) or "task", taken)
         taken.add(name)
         position += 1
-        task = common._replace(
+        task = common.replace(
             id=make_planned_task_id(os.urandom(8).hex()), text=text.strip(), short_name=name, position=position
-        )._replace(list_title=title)
+        ).replace(list_title=title)
         if has_worktree:
-            task = task._replace(folder=os.path.realpath(worktrees.worktree_path(project, name)))
+            task = task.replace(folder=os.path.realpath(worktrees.worktree_path(project, name)))
         if isinstance(parent, EarlierTask):
-            task = task._replace(when=StartCondition(AFTER, now, parent.name, parent.folder))
+            task = task.replace(when=StartCondition(AFTER, now, parent.name, parent.folder))
         elif parent is not None:
             if parent not in range(len(tasks)):
                 raise RefusedError("a task can follow only an earlier one")
-            task = task._replace(when=StartCondition(AFTER, now, tasks[parent].listed_as, tasks[parent].folder))
+            task = task.replace(when=StartCondition(AFTER, now, tasks[parent].listed_as, tasks[parent].folder))
         tasks.append(task)
     return tasks
 

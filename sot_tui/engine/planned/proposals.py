@@ -71,7 +71,7 @@ class ProposalStore:
     async def record_plan(self, proposal: Proposal, tasks: Sequence[PlannedTask]) -> None:
         planned = tuple(ProposedTask(task.id, task.listed_as) for task in tasks)
         try:
-            await self.replace(proposal.id, proposal._replace(text="", tasks=planned))
+            await self.replace(proposal.id, proposal.replace(text="", tasks=planned))
         except RefusedError as error:  # the tasks are stored already, so the plan has not failed
             text = f"@{proposal.address} will not be notified of how its tasks end: {error.message}"
             self._core.log_event(EventTopic.ROW, text, succeeded=False)
@@ -95,7 +95,7 @@ class ProposalStore:
 async def _decline_proposal(context: CommandContext, command: DeclineProposal) -> CommandOutcome:
     store = context.get(ProposalStore)
     proposal = await store.require_open(command.id)
-    await store.replace(proposal.id, proposal._replace(text="", is_declined=True))
+    await store.replace(proposal.id, proposal.replace(text="", is_declined=True))
     return CommandOutcome(succeeded=True, message="Declined the list. Its agent is notified")
 
 

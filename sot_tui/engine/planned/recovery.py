@@ -75,7 +75,7 @@ class TaskRecovery:
             return
         # A new process is working on the task, so it does not need to be prompted again.
         if status.cause is Cause.TURN and agent.row.started_at != stored.run_started_at:
-            await self._store.save(stored._replace(run_started_at=agent.row.started_at))
+            await self._store.save(stored.replace(run_started_at=agent.row.started_at))
         step = Step.LEAVE_TO_USER if status.cause is Cause.STOPPED_BY_USER else status.step
         is_resuming = agent.row.started_at != stored.run_started_at and agent.status(now).is_starting
         if self._may_terminal_return(agent.row) or status.cause is Cause.RESUMING or is_resuming:
@@ -88,11 +88,11 @@ class TaskRecovery:
             await self._store.save(removed=[task_id])
         elif step is Step.RESTART:
             # The restart is counted first, so that it counts even if the engine is killed during it.
-            await self._store.save(stored._replace(restarts=stored.restarts + 1))
+            await self._store.save(stored.replace(restarts=stored.restarts + 1))
             await CommandContext(self._core).run_command(ResumeRow(stored.row))
         else:
             await self._prompt_again(stored, agent)
-            await self._store.save(stored._replace(run_started_at=agent.row.started_at, restarts=stored.restarts + 1))
+            await self._store.save(stored.replace(run_started_at=agent.row.started_at, restarts=stored.restarts + 1))
 
     def _may_terminal_return(self, row: RowSnapshot) -> bool:
         """A terminal that has crashed is restarted after a pause. One that stays unreachable for longer hangs."""

@@ -161,7 +161,7 @@ class FinishedAgentStopper:
             with suppress(RefusedError):
                 await self._core.get(TurnInterrupter).stop_background_work(agent)
         ended = background + detached
-        session = self._describe_session(agent)._replace(ended_commands=leftovers.describe_commands(ended))
+        session = self._describe_session(agent).replace(ended_commands=leftovers.describe_commands(ended))
         rows = self._core.get(TerminalServices).require_rows()
         if not await rows.restarts.rest_agent(row, session, lambda: self._find_finished_agent(row) is not None):
             return detached
@@ -179,4 +179,4 @@ class FinishedAgentStopper:
         finished_at = get_turn(agent, self._clock.now()).mark.stamp or self._clock.now()
         end = get_turn_end(agent, self._clock.now())
         bare = Session(agent.kind, "", agent.work_folder, row=agent.workspace_id, finished=finished_at)
-        return bare._replace(answer=end.answer, answer_end=end.answer_end, report_line=end.answer_end)
+        return bare.replace(answer=end.answer, answer_end=end.answer_end, report_line=end.answer_end)

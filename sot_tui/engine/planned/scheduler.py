@@ -67,7 +67,7 @@ class TaskScheduler:
             await core.get(create_session_watcher).rescan_and_wait()
         async with self._store:  # this engine may have the variables that the last one lacked
             await self._store.save(
-                *(one._replace(stage=WAITING, lacks="") for one in self._list_tasks(FAILED) if one.lacks)
+                *(one.replace(stage=WAITING, lacks="") for one in self._list_tasks(FAILED) if one.lacks)
             )
         for stored in self._list_tasks(WAITING):
             if stored.task.held_since:
@@ -153,15 +153,15 @@ class TaskScheduler:
                 condition = self._programs.judge(task) or condition
             facts = StartFacts(condition, free_places=free, follows_first_start=first_starts.must_wait(task))
             if condition.is_met:
-                facts = facts._replace(hold=holds.find_hold(stored) or self._find_shortage(task.project))
+                facts = facts.replace(hold=holds.find_hold(stored) or self._find_shortage(task.project))
             decision = decide_start(task, facts, now)
             if decision.wants_place:
                 free -= 1
             if decision.starts:
                 first_starts.add(task)
-                changed.append(stored._replace(task=decision.task, stage=STARTING, verdict=condition))
+                changed.append(stored.replace(task=decision.task, stage=STARTING, verdict=condition))
             elif decision.task != listed.task:
-                changed.append(stored._replace(task=decision.task))
+                changed.append(stored.replace(task=decision.task))
         return changed
 
     def _choose_agent(self, stored: StoredTask, holds: ListHolds) -> StoredTask:

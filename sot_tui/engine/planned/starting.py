@@ -90,18 +90,18 @@ class TaskStart:
         else:
             terminal = self._rows.find_terminal(row)
             started_at = terminal.started_at if terminal and not self._was_begun else None
-            await self._save(self._stored._replace(stage=RUNNING, row=row, run_started_at=started_at or None))
+            await self._save(self._stored.replace(stage=RUNNING, row=row, run_started_at=started_at or None))
             self._log("started as planned", succeeded=True)
 
     async def _wait_for_program(self, error: _ProgramNotFound) -> None:
         since = self._core.home.clock.monotonic()
         self._core.get(MissingPrograms).add(MissingProgram(self._task.agent, error.program, self._environ, since))
-        await self._save(self._stored._replace(task=self._task._replace(note=""), stage=WAITING))
+        await self._save(self._stored.replace(task=self._task.replace(note=""), stage=WAITING))
         self._log(f"waits to start: {error.message}", succeeded=False)
 
     async def _fail(self, note: str, lacks: str = "") -> None:
-        failed = self._task._replace(note=note, held_since=self._core.home.clock.now())
-        await self._save(self._stored._replace(task=failed, stage=FAILED, lacks=lacks))
+        failed = self._task.replace(note=note, held_since=self._core.home.clock.now())
+        await self._save(self._stored.replace(task=failed, stage=FAILED, lacks=lacks))
         self._log(note, succeeded=False)
 
     async def _start(self) -> str:
@@ -112,7 +112,7 @@ class TaskStart:
         if not self._stored.owns_folder:
             if self._find_row() or (task.has_worktree and await core.pool.run(partial(os.path.lexists, task.folder))):
                 raise RefusedError(f"{task.folder} is in use")
-            await self._save(self._stored._replace(owns_folder=True))
+            await self._save(self._stored.replace(owns_folder=True))
         row = await self._start_agent()
         agent_id = make_terminal_agent_id(row)
         try:

@@ -82,40 +82,40 @@ class TaskStore:
     async def mark_entered(self, row: str) -> None:
         """Record that the user has entered a task's terminal, so that its agent is left running."""
         tasks, finished = (
-            tuple(stored._replace(was_entered=stored.was_entered or stored.row == row) for stored in group)
+            tuple(stored.replace(was_entered=stored.was_entered or stored.row == row) for stored in group)
             for group in (self.contents.tasks, self.contents.finished)
         )
-        await self._write(self.contents._replace(tasks=tasks, finished=finished))
+        await self._write(self.contents.replace(tasks=tasks, finished=finished))
 
     async def save_working_times(self, secs_by_task: Mapping[str, float]) -> None:
         """Set `worked_secs`, also for finished tasks."""
         tasks, finished = (
-            tuple(stored._replace(worked_secs=secs_by_task.get(stored.task.id, stored.worked_secs)) for stored in group)
+            tuple(stored.replace(worked_secs=secs_by_task.get(stored.task.id, stored.worked_secs)) for stored in group)
             for group in (self.contents.tasks, self.contents.finished)
         )
-        await self._write(self.contents._replace(tasks=tasks, finished=finished))
+        await self._write(self.contents.replace(tasks=tasks, finished=finished))
 
     async def set_ended_exchanges(self, row: str, addresses: tuple[str, ...], at: float) -> None:
         def update(stored: StoredTask) -> StoredTask:
-            return stored._replace(ended_exchanges=addresses, exchange_ended_at=at) if stored.row == row else stored
+            return stored.replace(ended_exchanges=addresses, exchange_ended_at=at) if stored.row == row else stored
 
         tasks = tuple(map(update, self.contents.tasks))
-        await self._write(self.contents._replace(tasks=tasks, finished=tuple(map(update, self.contents.finished))))
+        await self._write(self.contents.replace(tasks=tasks, finished=tuple(map(update, self.contents.finished))))
 
     async def relist(self, task_id: str, row: str) -> None:
         """Give a finished task the terminal in which it was resumed after an undo."""
         finished = tuple(
-            stored._replace(row=row) if stored.task.id == task_id else stored for stored in self.contents.finished
+            stored.replace(row=row) if stored.task.id == task_id else stored for stored in self.contents.finished
         )
-        await self._write(self.contents._replace(finished=finished))
+        await self._write(self.contents.replace(finished=finished))
 
     async def forget_terminals_except(self, rows: Container[str]) -> None:
         """Drop what finished tasks keep for resuming their agents, which also ends the keeper of their variables."""
         finished = tuple(
-            stored if stored.row in rows else stored._replace(row="", variables=(), environment=KeptEnvironment())
+            stored if stored.row in rows else stored.replace(row="", variables=(), environment=KeptEnvironment())
             for stored in self.contents.finished
         )
-        await self._write(self.contents._replace(finished=finished))
+        await self._write(self.contents.replace(finished=finished))
 
     async def _write(self, contents: TaskFileContents) -> None:
         if contents != self._contents:
@@ -129,8 +129,8 @@ class TaskStore:
         check = self._core.fleet.checks.get(make_terminal_agent_id(stored.row))
         commit = check.commit if check and check.state is not CheckState.NO_CHANGES else ""
         keys = stored.keys or (fingerprint(stored.task.text),)
-        return stored._replace(
-            task=stored.task._replace(text="", list_title=stored.task.list_title or stored.task.title),
+        return stored.replace(
+            task=stored.task.replace(text="", list_title=stored.task.list_title or stored.task.title),
             keys=keys,
             commit=commit,
         )

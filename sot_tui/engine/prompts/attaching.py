@@ -5,7 +5,6 @@ import os
 import re
 from collections.abc import Callable
 from contextlib import suppress
-from typing import NamedTuple
 
 from sot_tui.agents import catalog, input_boxes
 from sot_tui.agents.adapters.server import parse_slash_command
@@ -14,6 +13,7 @@ from sot_tui.agents.prompts import syntax
 from sot_tui.agents.prompts.attachments import AttachmentStore
 from sot_tui.agents.sessions.session import BY_SERVER, Session
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.records import Record
 from sot_tui.engine.client import AttachmentReport, CheckAttachments, CommandOutcome, PromptTarget, UploadAttachment
 from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.features import add_service
@@ -32,7 +32,7 @@ _FILE_NAME = re.compile(r"[~.]*/.*|[^(@]*\.[A-Za-z]{1,4}")
 """A mention that is meant as a file, unlike `@property`, `@types/node` or an address."""
 
 
-class Addressee(NamedTuple):
+class Addressee(Record):
     """The facts about an agent that decide what a prompt for it can hold."""
 
     definition: AgentDefinition

@@ -2,12 +2,12 @@
 
 import asyncio
 from collections.abc import Mapping
-from typing import NamedTuple
 
 from sot_tui.agents.sessions.turn_mark import TurnMark
 from sot_tui.base import paths
 from sot_tui.base.json_file import JsonFile
 from sot_tui.base.json_values import decode_stored, encode_value
+from sot_tui.base.records import Record
 from sot_tui.fleet.agent_keys import parse_terminal_id
 from sot_tui.fleet.roster import get_roster
 lazy from sot_tui.engine.core import EngineCore
@@ -18,7 +18,7 @@ _KEPT_SECS = 8 * 86400.0
 """How long the record of an agent outside our terminals is kept. This is longer than a weekly limit."""
 
 
-class ContinueRecord(NamedTuple):
+class ContinueRecord(Record):
     written_at: float = 0.0
     always: bool = False
     """Whether the agent is continued after every stop. Otherwise the record ends when it finishes a turn."""
@@ -57,14 +57,14 @@ class ContinueRecords:
         agent = get_roster(self._core.fleet).find(agent_id)
         key = agent.queue_key if agent and agent.queue_key else agent_id
         record = (await self._load()).get(key, ContinueRecord())
-        await self._save(key, record._replace(always=True))
+        await self._save(key, record.replace(always=True))
 
     async def reopen_stop(self, agent: AgentView) -> None:
         """Have an agent's last stop dealt with again, if it turns out to be still stopped. This takes the lock."""
         async with self.lock:
             if record := await self.find(agent):
                 # The turn stays on record. Otherwise one that finished before the stop would seem to end the retries.
-                await self.save(agent, record._replace(handled_at=0.0))
+                await self.save(agent, record.replace(handled_at=0.0))
 
     async def forget_removed_agents(self, rows: RowManager) -> None:
         for key, record in (await self._load()).items():
@@ -93,7 +93,7 @@ class ContinueRecords:
         if record:
             # It never goes back with the clock, or the record would seem to be older than its terminal.
             earlier = (await self._load()).get(key, record)
-            records[key] = record._replace(written_at=max(self._clock.now(), earlier.written_at))
+            records[key] = record.replace(written_at=max(self._clock.now(), earlier.written_at))
         await self._core.run_in_thread(
             "prompts", self._file.write_or_raise_user_error, {"agents": encode_value(records)}
         )

@@ -303,7 +303,7 @@ class PromptDispatcher:
 
         def pause_or_resume(queue: StoredPromptQueue) -> StoredPromptQueue:
             if not paused:
-                return queue._replace(hold="", pause_reason="", acknowledged=None)
+                return queue.replace(hold="", pause_reason="", acknowledged=None)
             return queue.with_hold(BY_USER, "you paused it")
 
         await self._queues.update_queue(key, pause_or_resume)

@@ -108,8 +108,8 @@ class PromptQueueStore:
         async with self._changing:
             changed = change(self.queues.get(key, StoredPromptQueue()))
             due_first = tuple(sorted(changed.prompts, key=lambda prompt: bool(prompt.when.kind)))
-            queues = {**self.queues, key: changed._replace(prompts=due_first)}
-            updated = self._stored._replace(queues={name: queue for name, queue in queues.items() if queue.prompts})
+            queues = {**self.queues, key: changed.replace(prompts=due_first)}
+            updated = self._stored.replace(queues={name: queue for name, queue in queues.items() if queue.prompts})
             if delivered:
                 updated = _with_delivery(updated, key, delivered, self._core.home.clock.now())
             if updated == self._stored:
@@ -143,7 +143,7 @@ class PromptQueueStore:
             if continues:
                 if any(queued.continuation and queued.attempt for queued in queue.prompts):
                     return queue  # a "continue" is being sent, and a second would begin another turn
-                queue = queue._replace(
+                queue = queue.replace(
                     prompts=tuple(queued for queued in queue.prompts if not _is_replaced(queued, prompt))
                 )
                 position = sum(bool(queued.attempt) for queued in queue.prompts)
@@ -153,7 +153,7 @@ class PromptQueueStore:
                     position,
                 )
             prompts = (*queue.prompts[:position], prompt, *queue.prompts[position:])
-            return queue._replace(prompts=prompts, name=name, owner=queue.owner or owner)
+            return queue.replace(prompts=prompts, name=name, owner=queue.owner or owner)
 
         await self.update_queue(key, insert_prompt)
 
@@ -170,20 +170,20 @@ class PromptQueueStore:
             if bool(neighbour.when.kind) != bool(prompt.when.kind):
                 raise RefusedError("prompts that wait for something stay behind the others")
             if text and prompt.continuation:  # the user's own words must not lapse
-                prompt = prompt._replace(continuation=None)
+                prompt = prompt.replace(continuation=None)
             if syntax.find_references(text) - syntax.find_references(prompt.text):
-                prompt = prompt._replace(attach=True)
+                prompt = prompt.replace(attach=True)
             if by_user and prompt.continuation and not text and position is None:
                 self._declined_to_continue.add(self._find_queue_key(prompt_id))
             if text or position is not None:
                 first_free = 1 if prompts and prompts[0].attempt else 0  # the one that is being sent stays first
                 prompts.insert(
-                    index if position is None else max(first_free, position), prompt._replace(text=text or prompt.text)
+                    index if position is None else max(first_free, position), prompt.replace(text=text or prompt.text)
                 )
             # The user has dealt with the prompt that failed, so the pause stays but no longer needs them.
             if queue.hold == queue_file.UNDELIVERED and index == 0 and position is None:
-                queue = queue._replace(hold=queue_file.BY_USER, pause_reason="a prompt could not be delivered")
-            return queue._replace(prompts=tuple(prompts))
+                queue = queue.replace(hold=queue_file.BY_USER, pause_reason="a prompt could not be delivered")
+            return queue.replace(prompts=tuple(prompts))
 
         await self.update_queue(self._find_queue_key(prompt_id), edit_or_move_prompt)
 
@@ -194,12 +194,12 @@ class PromptQueueStore:
             prompts = list(queue.prompts)
             index = self._find_unsent_prompt(queue, prompt_id)
             is_now = not when.kind
-            prompt = prompts.pop(index)._replace(when=when, skips_pause=is_now, ignores_limit=is_now, continuation=None)
-            prompt = prompt._replace(obstacle="", needs_user=False)
+            prompt = prompts.pop(index).replace(when=when, skips_pause=is_now, ignores_limit=is_now, continuation=None)
+            prompt = prompt.replace(obstacle="", needs_user=False)
             prompts.insert(sum(bool(queued.attempt) for queued in prompts) if is_now else index, prompt)
             if queue.hold == queue_file.UNDELIVERED and index == 0:
-                queue = queue._replace(hold=queue_file.BY_USER, pause_reason="a prompt could not be delivered")
-            return queue._replace(prompts=tuple(prompts))
+                queue = queue.replace(hold=queue_file.BY_USER, pause_reason="a prompt could not be delivered")
+            return queue.replace(prompts=tuple(prompts))
 
         await self.update_queue(self._find_queue_key(prompt_id), reschedule)
 
@@ -210,16 +210,16 @@ class PromptQueueStore:
             prompt = next((queued for queued in queue.prompts if (queued.id, queued.when) == (prompt_id, judged)), None)
             if prompt is None:
                 return queue
-            changed = prompt._replace(obstacle=verdict.obstacle, needs_user=verdict.needs_user)
+            changed = prompt.replace(obstacle=verdict.obstacle, needs_user=verdict.needs_user)
             if verdict.is_met:
-                changed = changed._replace(
+                changed = changed.replace(
                     when=NOW, skips_pause=queue.pause_reason == route.LIMIT and not queue.continuation
                 )
             if changed == prompt:
                 return queue
             prompts = [changed if queued is prompt else queued for queued in queue.prompts]
             prompts.sort(key=lambda queued: not (queued.attempt or queued.skips_pause))
-            return queue._replace(prompts=tuple(prompts))
+            return queue.replace(prompts=tuple(prompts))
 
         await self.update_queue(self._find_queue_key(prompt_id), apply_verdict)
 
@@ -230,7 +230,7 @@ class PromptQueueStore:
         if not self.has_accepted(prompt_id):
             await self.update_queue(
                 make_terminal_agent_id(row),
-                lambda queue: queue._replace(prompts=(task, *queue.prompts), name=name, awaits_typing=False),
+                lambda queue: queue.replace(prompts=(task, *queue.prompts), name=name, awaits_typing=False),
             )
 
     def read_text(self, prompt_id: str) -> str:
@@ -253,7 +253,7 @@ class PromptQueueStore:
         )
 
     async def _discard(self, key: str, is_unwanted: Callable[[StoredPrompt], bool]) -> None:
-        await self.update_queue(key, lambda queue: queue._replace(prompts=(*filterfalse(is_unwanted, queue.prompts),)))
+        await self.update_queue(key, lambda queue: queue.replace(prompts=(*filterfalse(is_unwanted, queue.prompts),)))
 
     def _find_unsent_prompt(self, queue: StoredPromptQueue, prompt_id: str) -> int:
         index = next((index for index, queued in enumerate(queue.prompts) if queued.id == prompt_id), None)
@@ -274,7 +274,7 @@ def _with_delivery(stored: QueueFileContents, key: str, prompt: StoredPrompt, no
     sent = {name: earlier for name, earlier in stored.sent.items() if earlier.is_current(now)}
     secs = COMMAND_START_SECS if syntax.is_slash_command(prompt.text) else TURN_START_SECS
     sent[key] = SentPrompt(prompt.attempted_at or prompt.queued_at, now + secs)
-    return stored._replace(delivered=(*stored.delivered, prompt.id)[-REMEMBERED_IDS:], sent=sent)
+    return stored.replace(delivered=(*stored.delivered, prompt.id)[-REMEMBERED_IDS:], sent=sent)
 
 
 def hold_after_interrupt(queue: StoredPromptQueue) -> StoredPromptQueue:

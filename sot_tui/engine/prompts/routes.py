@@ -80,7 +80,7 @@ class AttachingRoute:
         if isinstance(route, TypingRoute | server_route.ServerRoute) and addressee.takes_images(prompt.text):
             expanded = self.store.expand(prompt.text, images=True, mentions=addressee.expands_mentions)
             return await route.deliver_with_images(prompt.id, expanded)
-        return await route.deliver(prompt._replace(text=self.store.expand(prompt.text).texts[0]))
+        return await route.deliver(prompt.replace(text=self.store.expand(prompt.text).texts[0]))
 
 
 class PromptRouter:
@@ -191,7 +191,7 @@ class PromptRouter:
             return UnavailableRoute(LOADING)
         report = agent.evidence.best_status_report
         if session := agent.session:  # only its log tells whether the last turn was interrupted
-            report = report._replace(kind=session.report.kind)
+            report = report.replace(kind=session.report.kind)
         return TypingRoute(self._rows, row.id, agent_kind, report, stopping=self._stopping, prompt=prompt)
 
     def _find_unexpected_conversation_folder(self, agent: AgentView) -> str:

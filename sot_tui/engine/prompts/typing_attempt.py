@@ -6,11 +6,11 @@ the terminal's typist throughout. Text that could not be sent stays in the box, 
 
 import asyncio
 from collections.abc import Callable
-from typing import NamedTuple
 
 from sot_tui.agents.input_boxes import BARRED, BORDERED, InputBoxStyle
 from sot_tui.agents.report import BLOCKED, WORKING
 from sot_tui.base.race_points import notify_test_of_race_point
+from sot_tui.base.records import Record
 from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus
 from sot_tui.engine.prompts.typing_obstacles import (
     NOT_RUNNING,
@@ -57,7 +57,7 @@ _NO_KEYS = b""
 """An empty write, which only has the capsule confirm that the screen is unchanged."""
 
 
-class _PasteWrite(NamedTuple):
+class _PasteWrite(Record):
     """One write to the terminal: one or more bracketed pastes, and the last piece of the prompt that they hold."""
 
     data: bytes

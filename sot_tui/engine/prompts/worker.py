@@ -125,7 +125,7 @@ class PromptQueueWorker:
         def follow_agent(queue: StoredPromptQueue) -> StoredPromptQueue:
             now = self._clock.now()
             current = tuple(_follow_reset(agent, queued, now) for queued in queue.prompts if queued not in lapsed)
-            queue = self._pause_queue_if_turn_cut_short(queue._replace(prompts=current), prompt_route.route_id)
+            queue = self._pause_queue_if_turn_cut_short(queue.replace(prompts=current), prompt_route.route_id)
             return self._hold_queue_if_overtaken(queue)
 
         await self._queues.update_queue(self._key, follow_agent)
@@ -220,7 +220,7 @@ class PromptQueueWorker:
         is_overdue = self._blocked_since is not None and now - self._blocked_since > STUCK_SECS
         stuck = obstacle if needs_user or is_overdue else ""
         self._queues.set_waiting_reason(self._key, obstacle, agent.wire_key)
-        await self._queues.update_queue(self._key, lambda queue: queue._replace(stuck_reason=stuck))
+        await self._queues.update_queue(self._key, lambda queue: queue.replace(stuck_reason=stuck))
 
     async def _check_readiness(self, agent: AgentView, prompt_route: PromptRoute) -> PromptReadiness:
         """Return whether the agent can accept a prompt.
@@ -260,7 +260,7 @@ class PromptQueueWorker:
         if queue.acknowledged is None or is_same_stop:
             if readiness.obstacle and not (readiness.busy or readiness.stop):
                 return queue  # the result of the last turn may not be known yet
-            queue = queue._replace(acknowledged=readiness.turn)
+            queue = queue.replace(acknowledged=readiness.turn)
             self._resumed_through = (route_id, readiness.stop) if readiness.stop else None
         # A stop that the user has acknowledged no longer counts. After Esc, a new one becomes a hold, so that the old
         # prompts do not follow the user's correction unasked.
@@ -269,20 +269,18 @@ class PromptQueueWorker:
         if stop and is_interrupt and not queue.continuation and self._clock.monotonic() >= self._settled_at:
             held = hold_after_interrupt(queue)
             # A correction that the user has sent since the turn stopped still goes ahead.
-            return (
-                held if self._was_working else held._replace(prompts=queue.prompts, awaits_typing=queue.awaits_typing)
-            )
+            return held if self._was_working else held.replace(prompts=queue.prompts, awaits_typing=queue.awaits_typing)
         if queue.hold:
             return queue
-        return queue._replace(pause_reason=stop, hold=AGENT_ENDED if stop == route.CUT_OFF else "")
+        return queue.replace(pause_reason=stop, hold=AGENT_ENDED if stop == route.CUT_OFF else "")
 
     def _hold_queue_if_overtaken(self, queue: StoredPromptQueue) -> StoredPromptQueue:
         """Hold a prompt that waited while the user typed one in the terminal, because that may be the same one."""
         readiness = self.readiness
         if not queue.prompts or not _is_due(queue, queue.prompts[0]):
-            return queue._replace(awaits_typing=False)
+            return queue.replace(awaits_typing=False)
         if readiness.needs_typing or (readiness.stop == route.ESC and readiness.obstacle == DRAFT):
-            return queue._replace(awaits_typing=True)
+            return queue.replace(awaits_typing=True)
         is_still_stopped = readiness.obstacle or readiness.stop == route.ESC
         if queue.awaits_typing and (readiness.busy or not is_still_stopped):
             return queue.with_hold(UNDELIVERED, _OVERTAKEN)
@@ -294,11 +292,11 @@ class PromptQueueWorker:
         The attempt is saved before anything is sent, so that an engine that finds it after a crash does not send it
         twice.
         """
-        begun = prompt._replace(attempt=prompt_route.route_id, attempted_at=self._clock.now())
+        begun = prompt.replace(attempt=prompt_route.route_id, attempted_at=self._clock.now())
 
         def mark_delivery_started(queue: StoredPromptQueue) -> StoredPromptQueue:
             is_next = queue.prompts[:1] == (prompt,) and not _is_held_by_pause(queue, prompt)
-            return queue._replace(prompts=(begun, *queue.prompts[1:])) if is_next else queue
+            return queue.replace(prompts=(begun, *queue.prompts[1:])) if is_next else queue
 
         await self._queues.update_queue(self._key, mark_delivery_started)
         if self._key not in self._queues.queues or self._queues.queues[self._key].prompts[0] != begun:
@@ -342,10 +340,10 @@ class PromptQueueWorker:
         def apply_delivery_result(queue: StoredPromptQueue) -> StoredPromptQueue:
             rest = tuple(queued for queued in queue.prompts if queued.id != prompt.id)
             if status is DeliveryStatus.DELIVERED:
-                return _resume_after_delivery(queue._replace(prompts=rest), prompt, self.readiness.turn)
+                return _resume_after_delivery(queue.replace(prompts=rest), prompt, self.readiness.turn)
             if handed_back:
-                return queue._replace(prompts=rest)
-            queue = queue._replace(prompts=(prompt._replace(attempt="", attempted_at=None), *rest))
+                return queue.replace(prompts=rest)
+            queue = queue.replace(prompts=(prompt.replace(attempt="", attempted_at=None), *rest))
             return queue if status is DeliveryStatus.NOT_NOW else _hold_after_failed_delivery(queue, delivery)
 
         if status is not DeliveryStatus.NOT_NOW:
@@ -397,7 +395,7 @@ def _follow_reset(agent: AgentView, prompt: StoredPrompt, now: float) -> StoredP
     if prompt.continuation is None or status.reported is not State.LIMITED or reset <= prompt.continuation.at:
         return prompt
     # It now waits for the reset, and must not be listed as a retry.
-    return prompt._replace(continuation=prompt.continuation._replace(at=reset, retry=0, max_retries=0))
+    return prompt.replace(continuation=prompt.continuation.replace(at=reset, retry=0, max_retries=0))
 
 
 def _explain_delay(agent: AgentView, prompt: StoredPrompt, now: float) -> str:
@@ -431,7 +429,7 @@ def _hold_after_failed_delivery(queue: StoredPromptQueue, delivery: DeliveryResu
 def _resume_after_delivery(queue: StoredPromptQueue, prompt: StoredPrompt, stopped_turn: str) -> StoredPromptQueue:
     """Return the queue after a successful delivery, which ends a pause and the hold of an ended agent."""
     # A slash command may begin no turn, and then the old stop is still the last one.
-    queue = queue._replace(acknowledged=stopped_turn if prompt.text.startswith("/") else "", awaits_typing=False)
+    queue = queue.replace(acknowledged=stopped_turn if prompt.text.startswith("/") else "", awaits_typing=False)
     return queue.with_hold("", "") if queue.hold in {"", AGENT_ENDED} and not queue.continuation else queue
 
 

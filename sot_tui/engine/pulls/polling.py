@@ -130,7 +130,8 @@ class PullRequestPoller:
     async def _look_up_mentioned_pull_requests(self) -> None:
         """Ask again after an answer that mentions a pull request, because the agent may have just opened one."""
         with self._core.turns.listen(Turn.STIRRED) as events:  # an answer can be logged after its turn's end
-            while event := await events.get():
+            while True:
+                event = await events.get()
                 session = event.agent.session
                 folder = event.agent.work_folder
                 if session and _MENTIONS_PULL_REQUEST.search(session.answer):

@@ -9,6 +9,8 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
+from msgspec.structs import astuple
+
 from sot_tui.agents.sessions.session import Session
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.json_values import decode_value
@@ -100,7 +102,7 @@ def _run_pull_request_task(engine: WorkerConnection, task: dict[str, Any]) -> Pu
         return _run_confirmed_pull_request_step(engine, home, folder, command, is_script=task["is_script"])
     if task["task"] == "feedback":
         prompt = feedback.build_feedback_prompt(PullRequestTracker(home), folder, checkout.find_checkout(folder))
-        return PullRequestJobProgress(done=True, feedback=PullRequestFeedbackPreview(*prompt))
+        return PullRequestJobProgress(done=True, feedback=PullRequestFeedbackPreview(*astuple(prompt)))
     conversation = description.read_session_title_and_last_answer(
         decode_value(Session | None, task["session"], lenient=True)
     )

@@ -83,7 +83,7 @@ async def _cancel_review(context: CommandContext, command: CancelReview) -> Comm
 
 @command_handler(MarkChangesReviewed, rescan=False)
 async def _mark_changes_reviewed(context: CommandContext, command: MarkChangesReviewed) -> CommandOutcome:
-    version = command.version._replace(at=context.home.clock.now())
+    version = command.version.replace(at=context.home.clock.now())
     await context.get(ReviewService).update_review(
         command.folder, lambda store: store.save_last_reviewed_version(version)
     )

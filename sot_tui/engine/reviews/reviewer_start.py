@@ -60,6 +60,6 @@ def plan_start(
     if session and session.pid and not own_row:  # the user typed it, so it has been through their alias
         arguments = tuple(processes.read_arguments_or_process_name(session.pid)[1:]) or arguments
     row_program = own_row.program if own_row else ""
-    named = definition._replace(program=shell.call.program or row_program or definition.program)
+    named = definition.replace(program=shell.call.program or row_program or definition.program)
     program = find_installed_program(named, environ) or find_installed_program(definition, sender_env)
-    return task._replace(program=program, arguments=arguments, cwd=cwd), environ
+    return task.replace(program=program, arguments=arguments, cwd=cwd), environ

@@ -97,7 +97,7 @@ class ReviewerService:
                 worktree=await self._in_thread(lambda: store.read_worktree_id() or ""),
             )
             if proposal:
-                review = review._replace(id=proposal.id, asker=proposal.address, focus=proposal.text)
+                review = review.replace(id=proposal.id, asker=proposal.address, focus=proposal.text)
             await self._save(folder, review)
             self._environments[folder] = environ if caller_pid or not after_check else {}  # else the author's is used
         return review
@@ -109,7 +109,7 @@ class ReviewerService:
         async with self._lock:
             review = self._get(folder)
             if review.is_pending:
-                await self._withdraw(folder, review._replace(state="") if review.open_findings else None)
+                await self._withdraw(folder, review.replace(state="") if review.open_findings else None)
             return review.is_pending
 
     async def describe_outcome(self, proposal: Proposal) -> str | None:
@@ -150,7 +150,7 @@ class ReviewerService:
             review = self._core.fleet.reviews.get(folder)
             if review:
                 count = await self._in_thread(ReviewStore(self._core.environ, folder).count_open_findings)
-                await self._save(folder, review._replace(open_findings=count))
+                await self._save(folder, review.replace(open_findings=count))
 
     async def run(self, mark_healthy: Callable[[], None]) -> None:
         """Start the reviews that are due, until cancelled."""
@@ -181,7 +181,7 @@ class ReviewerService:
             await self._forget_removed_worktrees()
             for folder, review in self._core.fleet.reviews.items():
                 if review.state == AFTER_CHECK and self._has_check_passed(folder):
-                    await self._save(folder, review._replace(state=RUNNING))
+                    await self._save(folder, review.replace(state=RUNNING))
                 if self._get(folder).state == RUNNING and review.id not in self._jobs:
                     self._tasks[folder] = self._jobs.submit(review.id, partial(self._review, folder))
 
@@ -201,7 +201,7 @@ class ReviewerService:
             if review.worktree:
                 await self._withdraw(folder, None)
             else:
-                await self._save(folder, review._replace(worktree=current))
+                await self._save(folder, review.replace(worktree=current))
 
     # -- one review ----------------------------------------------------------------------------------------------------
 
@@ -213,17 +213,17 @@ class ReviewerService:
             result = ReviewResult(error=describe_error(error))
         async with self._lock:
             self._tasks.pop(folder, None)
-            review = self._get(folder)._replace(state=FAILED, error=result.error, version=result.version)
-            review = review._replace(failed_at=self._core.home.clock.now())
+            review = self._get(folder).replace(state=FAILED, error=result.error, version=result.version)
+            review = review.replace(failed_at=self._core.home.clock.now())
             try:
                 if not result.error:
                     await self._comments.update_review(folder, lambda store: store.replace_findings(result.comments))
                     count = await self._in_thread(ReviewStore(self._core.environ, folder).count_open_findings)
                     findings = sum(bool(comment.severity) for comment in result.comments)
-                    review = review._replace(state=DONE, failed_at=0.0, findings=findings, open_findings=count)
+                    review = review.replace(state=DONE, failed_at=0.0, findings=findings, open_findings=count)
                 await self._save(folder, review)
             except RefusedError as refused:  # it must stop counting as running, or it would be paid for again
-                review = review._replace(state=FAILED, error=refused.message)
+                review = review.replace(state=FAILED, error=refused.message)
                 self._core.update_fleet(reviews={**self._core.fleet.reviews, folder: review})
         agent = self._find_author(folder)
         name = labels.display_name(self._core.fleet, agent) if agent else os.path.basename(folder)
@@ -240,11 +240,11 @@ class ReviewerService:
         sender_env = self._environments.pop(folder, None) or author_env or await self._workers.read_environment(0)
         reviewer = await self._choose_reviewer(folder, self._get(folder).reviewer, sender_env)
         async with self._lock:
-            await self._save(folder, self._get(folder)._replace(reviewer=reviewer))
+            await self._save(folder, self._get(folder).replace(reviewer=reviewer))
         first_task = row.task if row else ""
         prompts = await self._in_thread(self._read_prompts, agent, first_task) if agent else ""
         task = ReviewTask(folder, reviewer, "", prompts, f"{self._scratch}/{os.urandom(8).hex()}")
-        task = task._replace(focus=self._get(folder).focus)
+        task = task.replace(focus=self._get(folder).focus)
         plan = partial(reviewer_start.plan_start, self._core.home, task, agent, row, author_env, sender_env)
         task, environ = await self._in_thread(plan)
         return await self._workers.run(ReviewResult, environ, {"review": task}, ping=lambda _: asyncio.sleep(0))

@@ -62,8 +62,8 @@ def forward_plan(server: Server, request: PlanTasks, draft: TaskPlan, attachment
         unsent = pluralize(proposing.count_unsent_commits(branch, survey), "new commit")
         plan = replace(plan, base=f"your {branch.name}, which is sent with the plan ({unsent})")
     if plan.reading and draft.reading:  # the list keeps its path and text as they are here
-        source = draft.reading.source._replace(run=plan.reading.source.run, nested=plan.reading.source.nested)
-        plan = replace(plan, reading=plan.reading._replace(source=source))
+        source = draft.reading.source.replace(run=plan.reading.source.run, nested=plan.reading.source.nested)
+        plan = replace(plan, reading=plan.reading.replace(source=source))
     return replace(plan, warnings=warnings)
 
 
@@ -99,7 +99,7 @@ def _translate_paths(request: PlanTasks, link: Link, root: str) -> PlanTasks:
     request = replace(request, root=link.copy + (root.removeprefix(link.project) if is_package else ""))
     source = request.source
     if source and source.path:
-        request = replace(request, source=source._replace(path=os.path.join(link.copy, source.path)))
+        request = replace(request, source=source.replace(path=os.path.join(link.copy, source.path)))
     return request
 
 

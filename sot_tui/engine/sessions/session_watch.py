@@ -178,7 +178,7 @@ class SessionWatcher:
                     self.answered_questions[key] = answered[key]
                 else:
                     questions.append(question)
-            shown.append(session._replace(questions=tuple(questions)))
+            shown.append(session.replace(questions=tuple(questions)))
         return shown
 
     async def _sync_plans(self, sessions: list[Session]) -> None:
@@ -243,7 +243,7 @@ class SessionWatcher:
             for session in self._scanner.scan_sessions()
         ]
         self._watched = self._turns.mark_focused_turns_seen(sessions, away=fleet.is_away) if fleet.is_host else []
-        sessions = [session._replace(unseen=False) if session in self._watched else session for session in sessions]
+        sessions = [session.replace(unseen=False) if session in self._watched else session for session in sessions]
         if fleet.is_host:
             by_row = {
                 session.row: session

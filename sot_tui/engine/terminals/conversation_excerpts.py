@@ -36,7 +36,7 @@ def read_agent_conversation(
         # A successor's first prompt only points to the task.
         with suppress(FileNotFoundError), open(f"{folder}/{TASK_FILE}", encoding="utf-8", errors="replace") as task:
             newest = (TranscriptEntry(PROMPT, excerpt.first_prompt), *excerpt.newest)
-            return excerpt._replace(first_prompt=task.read(max_chars), newest=newest)
+            return excerpt.replace(first_prompt=task.read(max_chars), newest=newest)
     return excerpt
 
 

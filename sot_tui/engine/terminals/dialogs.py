@@ -96,7 +96,7 @@ class TerminalDialogController:
             async with self._lock_and_read_dialog(row, client, enlarge=False) as offer:
                 if isinstance(offer, ParsedDialog) and offer.lines == command.seen:
                     await self._select_option(client, offer, None if offer.is_truncated else offer.deny_option_index)
-                    return offer._replace(labels=()) if offer.is_truncated else offer
+                    return offer.replace(labels=()) if offer.is_truncated else offer
         async with self._lock_and_read_dialog(row, client, enlarge=True) as offer:
             if isinstance(offer, str):
                 raise RefusedError(f"{DIALOG_CHANGED} ({offer})")

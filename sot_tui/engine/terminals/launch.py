@@ -143,7 +143,7 @@ def plan_launch(
     agent_env |= _build_setup_variables(home, row, definition, agent_env, has_server_flag=bool(server_flag))
     address = _choose_address_to_join(row, definition, engine_info)
     setup = _build_setup_arguments(
-        home, row, definition._replace(start=(*added, *options)), agent_env, conversation, address
+        home, row, definition.replace(start=(*added, *options)), agent_env, conversation, address
     )
     function = " ".join((shell.variables.definition, *added)) if script else ""
     briefing = plan_briefing(
@@ -226,7 +226,7 @@ def _build_setup_arguments(
     """Return the arguments for our hooks, the deny rules and the sandbox. `definition.start` has the agent's own."""
     sandbox = _find_sandbox(row)
     # The sandbox's settings would be taken for the user's own, which leave no room for ours.
-    own = definition._replace(start=sandbox.remove_settings(definition.start)) if sandbox else definition
+    own = definition.replace(start=sandbox.remove_settings(definition.start)) if sandbox else definition
     setup = row_setup.build_launch_arguments(home, own, agent_env, row.cwd, conversation, address)
     setup = deny_rules.add_deny_rules(setup, row, own.start, agent_env)
     return sandbox.complete(setup, _find_sandbox_place(row), agent_env) if sandbox else setup

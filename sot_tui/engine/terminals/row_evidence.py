@@ -153,7 +153,7 @@ class TerminalStateTracker:
         for row in rows:
             self.turns.forget_turn_ended_by_user(row)
         return tuple(
-            self._build_terminal_state(row)._replace(
+            self._build_terminal_state(row).replace(
                 interrupted_at=self.turns.get_interrupted_turn_start(row) or None,
                 stop_reason=self.turns.get_stop_reason(row.id),
                 last_session=row.last_session,
@@ -191,21 +191,21 @@ class TerminalStateTracker:
         )
         if row.last_session:  # stopped because its task is finished, and still listed as it was
             report = self.turns.report_last_turn(row.id, row.last_session.finished)
-            return state._replace(report=report, is_agent=True)
-        state = state._replace(beside=row.beside, is_agent=is_agent)
+            return state.replace(report=report, is_agent=True)
+        state = state.replace(beside=row.beside, is_agent=is_agent)
         run = self._runs.get(row.id)
         if run is None or (row.phase not in RUNNING_PHASES and row.phase is not TerminalPhase.ENDING):
             return state
         report = run.report
         if run.outcomes:
             report = run.outcomes.report
-            state = state._replace(answer_end=run.outcomes.answer_end, was_prompted=run.outcomes.was_prompted)
+            state = state.replace(answer_end=run.outcomes.answer_end, was_prompted=run.outcomes.was_prompted)
         if is_agent and run.id == row.run:
             if run.definition.reports_done or run.outcomes:
                 report = self.turns.carry_over_unseen_turn(row, report)
             self.turns.record_turn_start_or_end(row, run.report if run.report.state else run.screen)
         runs = "" if run.definition is ANY_AGENT or run.running is not None else run.definition.key
-        return state._replace(
+        return state.replace(
             since=run.since or None,
             foreground_program=run.running,
             report=report,
@@ -270,7 +270,7 @@ class TerminalStateTracker:
         definition = self._find_definition(row, signs)
         report = terminal_status.terminal_status_to_status_report(signs, definition or ANY_AGENT)
         if report.source != REPORT and report.state == run.report.state:  # a spinner in the title is not a change
-            report = report._replace(since=run.report.since)
+            report = report.replace(since=run.report.since)
         if report.state in {WORKING, DONE}:
             run.awaits_task = False
         running: str | None
@@ -335,7 +335,7 @@ class TerminalStateTracker:
                 shown = open_dialog.to_status_report(now) if open_dialog else _read_screen_hints(snapshot, run, now)
                 if shown.state == WORKING:
                     run.awaits_task = False
-                if shown._replace(since=0.0) != run.screen._replace(since=0.0):
+                if shown.replace(since=0.0) != run.screen.replace(since=0.0):
                     run.screen = shown
                     self._changed()
                 return False

@@ -95,7 +95,7 @@ class RowRestarts:
         if managed is None:
             return False
         async with managed.lock:
-            session = session._replace(pid=0, channel="", maybe_left=False, unseen=False)
+            session = session.replace(pid=0, channel="", maybe_left=False, unseen=False)
             folder = self._capsules.get_terminal_state_folder(managed)
             try:
                 await self._blocking(last_session.write, self._home.disk, folder, managed.row.run, session)

@@ -43,7 +43,7 @@ def find_sandbox_place(row: Row) -> SandboxPlace:
     repository = find_repository_of_own_worktree(place.root)
     if not repository:
         return place
-    place = place._replace(cache=f"{side_folders.get_path(side_folders.CACHES, place.root)}/tools")
+    place = place.replace(cache=f"{side_folders.get_path(side_folders.CACHES, place.root)}/tools")
     # The agent can write to its worktree's git folder, so nothing in there may choose what else it gets.
     common = git.find_common_git_folder(repository)
     own = os.path.realpath(worktrees.read_gitdir_from_dot_git_file(place.root))
@@ -54,7 +54,7 @@ def find_sandbox_place(row: Row) -> SandboxPlace:
         branches = f"refs/heads/{worktrees.BRANCH_PREFIX}".rstrip("/")
         names += (branches, f"logs/{branches}")
     git_folders = (own, *(f"{common}/{name}" for name in names))
-    return place._replace(git_folders=git_folders, branch=_find_own_branch(place.root, repository))
+    return place.replace(git_folders=git_folders, branch=_find_own_branch(place.root, repository))
 
 
 def _find_own_branch(root: str, repository: str) -> str:

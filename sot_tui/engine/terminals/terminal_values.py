@@ -5,15 +5,14 @@ process imports this module, which therefore avoids third-party packages and dat
 it too, so it must not import the terminal emulator.
 """
 
-from typing import NamedTuple
-
 from sot_tui.agents.terminal_status import NO_TERMINAL_STATUS, TerminalStatus
+from sot_tui.base.records import Record
 from sot_tui.wake.intake import TAKEN_IN, InputIntake
 lazy from sot_tui.wake.cells import Cell
 lazy from sot_tui.wake.terminal import ScreenSnapshot
 
 
-class KeyPress(NamedTuple):
+class KeyPress(Record):
     name: str
     """A name in `keys.NAMED_KEYS` (`enter`, `up`, `f5`, `space`), or the text that the key produces (`a`, `A`, `é`)."""
     ctrl: bool = False
@@ -22,7 +21,7 @@ class KeyPress(NamedTuple):
     """Only for named keys. For other keys, Shift is already reflected in the text."""
 
 
-class MouseInput(NamedTuple):
+class MouseInput(Record):
     what: str
     """`press`, `release` or `move`."""
     column: int
@@ -36,7 +35,7 @@ class MouseInput(NamedTuple):
     shift: bool = False
 
 
-class TerminalInputModes(NamedTuple):
+class TerminalInputModes(Record):
     """The terminal modes, set by the running program, that affect how keys, mouse events and pastes are encoded."""
 
     application_cursor: bool = False
@@ -53,7 +52,7 @@ class TerminalInputModes(NamedTuple):
     """Whether the alternate screen is active. There, wheel events become arrow keys if mouse reporting is off."""
 
 
-class TerminalSnapshot(NamedTuple):
+class TerminalSnapshot(Record):
     """A terminal's screen, with the state needed to judge whether it is up to date."""
 
     screen: ScreenSnapshot
@@ -77,7 +76,7 @@ class TerminalSnapshot(NamedTuple):
     """Whether the user is in this terminal in some window."""
 
 
-class ScrollbackPage(NamedTuple):
+class ScrollbackPage(Record):
     """A page of a terminal's scrollback."""
 
     first: int

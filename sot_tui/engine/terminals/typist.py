@@ -10,8 +10,9 @@ The user's keys and interrupts go past the typist, and never wait for it. Nothin
 import asyncio
 from collections.abc import AsyncIterator
 from dataclasses import dataclass
-from typing import NamedTuple, Protocol
+from typing import Protocol
 
+from sot_tui.base.records import Record
 from sot_tui.engine.terminals.capsule.input_echo import DRAW_SECS, KEY_SECS
 from sot_tui.engine.terminals.capsule.write_results import WriteRefused, WriteResult, Written
 from sot_tui.engine.terminals.row import TerminalRequestRefused
@@ -53,13 +54,13 @@ class NotAnswerable:
     reason: str
 
 
-class _TypedText(NamedTuple):
+class _TypedText(Record):
     text: str
     inputs: int
     """The count of the user's inputs when it was typed."""
 
 
-class _UnreadOffer(NamedTuple):
+class _UnreadOffer(Record):
     revision: int
     until: float
 

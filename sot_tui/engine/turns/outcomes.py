@@ -44,7 +44,7 @@ class TurnOutcomes:
         if idle is None:
             return self._busy_report
         if idle.state == IDLE and not idle.kind and self.finished_at:
-            return idle._replace(state=DONE, since=self.finished_at)
+            return idle.replace(state=DONE, since=self.finished_at)
         return idle
 
     def observe_signal(self, signal: StatusReport, now: float) -> None:
@@ -56,9 +56,9 @@ class TurnOutcomes:
             return
         # Only the screen shows the turn's report, or whether its error will pass. So it is read as after "idle".
         if signal.since != self._ended_at and not self._is_in_turn:  # a quick turn may never show as working
-            self._follow_signal(signal._replace(state=WORKING), now)
+            self._follow_signal(signal.replace(state=WORKING), now)
         self._ended_at = signal.since
-        self._follow_signal(signal._replace(state=IDLE), now)
+        self._follow_signal(signal.replace(state=IDLE), now)
 
     def _follow_signal(self, signal: StatusReport, now: float) -> None:
         self._signal = signal
@@ -86,8 +86,8 @@ class TurnOutcomes:
         has_report = endings.get_headline(answer_end) is not None
         if not early_ending and (self._is_in_turn or has_report):  # without a turn, other text may be a greeting
             self.answer_end = endings.keep_report(self.answer_end, answer_end)
-        report = early_ending or signal._replace(summary=endings.get_headline(self.answer_end) or signal.summary)
-        self._idle_report = report._replace(since=signal.since)
+        report = early_ending or signal.replace(summary=endings.get_headline(self.answer_end) or signal.summary)
+        self._idle_report = report.replace(since=signal.since)
         if self._is_in_turn and not early_ending and (has_report or not self._is_mail_turn):
             self.finished_at = signal.since
         self._is_in_turn = False

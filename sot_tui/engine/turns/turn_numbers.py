@@ -3,6 +3,8 @@
 import asyncio
 from collections.abc import Callable
 
+from msgspec.structs import asdict
+
 from sot_tui.base.errors import UnreadableError
 from sot_tui.engine.comm.home_scan import MessageFolderScanner
 from sot_tui.engine.features import add_service
@@ -35,10 +37,10 @@ def number_turns(fleet: Fleet, now: float) -> NumberedTurns:
         turn = turns[key]
         if turn.began_after is None:
             earlier = (mark.number or 0 for mark in numbered if mark.stamp < (turn.logged_start or 0.0))
-            turn = turn._replace(began_after=max(earlier, default=fleet.last_turn_number))
+            turn = turn.replace(began_after=max(earlier, default=fleet.last_turn_number))
         if turn.state is not TurnState.RUNNING:
             last_number = max(last_number, _find_highest_stored_number(fleet)) + 1
-            turn = turn._replace(mark=turn.mark._replace(number=last_number))
+            turn = turn.replace(mark=turn.mark.replace(number=last_number))
             numbered.append(turn.mark)
         turns[key] = turn
     hidden = (make_terminal_agent_id(row) for row in fleet.hidden_rows)
@@ -75,7 +77,7 @@ class TurnCounter:
         if self._saved is None:  # another caller may have been faster
             self._saved = stored
             if stored.last_turn_number > core.fleet.last_turn_number or not core.fleet.turns:
-                core.update_fleet(**stored._asdict())
+                core.update_fleet(**asdict(stored))
 
     async def run(self, mark_healthy: Callable[[], None]) -> None:
         core = self._core
@@ -105,7 +107,7 @@ class TurnCounter:
         numbered = number_turns(self._core.fleet, self._core.home.clock.now())
         if numbered != self._get_published():
             self._changed.set()
-            self._core.update_fleet(**numbered._asdict())
+            self._core.update_fleet(**asdict(numbered))
 
     async def _save(self) -> bool:
         """Return whether the file is current. Counting goes on without it, as on a full disk."""

@@ -84,7 +84,7 @@ class UnfinishedTurnStore:
         if report.state == DONE:
             self._update(self._turns, {**self._unseen, row.id: (row.run, report.since)})
         elif run and run != row.run and report.state == IDLE:
-            return report._replace(state=DONE, since=since)
+            return report.replace(state=DONE, since=since)
         elif run and report.state in {IDLE, WORKING, ERROR}:
             self.forget_unseen_turn(row.id)
         return report

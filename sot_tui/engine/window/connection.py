@@ -256,7 +256,7 @@ class EngineConnection:
     def _refresh_fleet_snapshot(self) -> None:
         fleet = self._transport.fleet if self._transport else self.fleet
         waiting_for = self._waiting_for
-        self.fleet = fleet._replace(waiting_for=waiting_for) if waiting_for else fleet
+        self.fleet = fleet.replace(waiting_for=waiting_for) if waiting_for else fleet
 
     def _refresh_fleet_periodically(self) -> None:
         self._refresh_fleet_snapshot()

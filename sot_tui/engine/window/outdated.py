@@ -31,7 +31,7 @@ class OutdatedClient:
         self._blocking = blocking
         advice = _NEEDS_RELOAD if environ.get("TEXTUAL_DRIVER") else _RESTARTS
         notice = ServiceFailure("upgrade", advice, home.clock.now())
-        self.fleet = last._replace(revision=last.revision + 1, service_failures=(notice,), waiting_for="")
+        self.fleet = last.replace(revision=last.revision + 1, service_failures=(notice,), waiting_for="")
 
     def subscribe_to_changes(self, _changed: Callable[[], None]) -> Callable[[], None]:
         """The fleet never changes."""

@@ -12,10 +12,11 @@ import os
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from operator import attrgetter
-from typing import Any, NamedTuple
+from typing import Any
 
 from sot_tui.base import about, peers
 from sot_tui.base.errors import SotError
+from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
 from sot_tui.client import client as wire, daemon_lock, versions, waiting
 from sot_tui.client.machines.status import MachineUnreachable
@@ -35,7 +36,7 @@ _GIVEN_UP = "you stopped waiting, but the request was already sent and may still
 _get_visible_marks = attrgetter("revision", "read_only_reason", "waiting_for")
 
 
-class EngineConnectFailure(NamedTuple):
+class EngineConnectFailure(Record):
     """Why this window could not connect to an engine."""
 
     reason: str
@@ -240,13 +241,13 @@ class EngineSocketClient(WindowClient):
             return
         self.abort(MachineUnreachable(reason))
         self._writer.transport.abort()
-        self._received = self._received._replace(revision=self._received.revision + 1)
+        self._received = self._received.replace(revision=self._received.revision + 1)
         self._publish_fleet()
 
     def _publish_fleet(self, waiting_for: str = "") -> None:
         """Expose the latest state received from the engine as `fleet`, and notify the listeners if it has changed."""
         before = self.fleet
-        self.fleet = self._received._replace(waiting_for=waiting_for) if waiting_for else self._received
+        self.fleet = self._received.replace(waiting_for=waiting_for) if waiting_for else self._received
         if _get_visible_marks(self.fleet) != _get_visible_marks(before):
             for changed in tuple(self._listeners):
                 changed()

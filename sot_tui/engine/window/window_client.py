@@ -9,9 +9,10 @@ import math
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Mapping
 from functools import partial
-from typing import Any, NamedTuple, cast
+from typing import Any, cast
 
 from sot_tui.base import json_values
+from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
 from sot_tui.client import client as wire
 from sot_tui.client.machines.status import MachineUnreachable
@@ -29,7 +30,7 @@ class RequestNotSent(MachineUnreachable):
     """A request never left this process, so it certainly did not run."""
 
 
-class CollectedReply(NamedTuple):
+class CollectedReply(Record):
     """A daemon's response. `text` is the JSON text that came with it, joined if it was sent in parts."""
 
     response: wire.DaemonResponse

@@ -3,8 +3,8 @@
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from enum import Enum
-from typing import NamedTuple
 
+from sot_tui.base.records import Record
 from sot_tui.fleet.checks.current import get_current_check
 from sot_tui.fleet.checks.wording import explain_check
 from sot_tui.fleet.lifecycle.phases import Cause, Phase, TaskStatus
@@ -65,7 +65,7 @@ _BY_STATE = {
 }
 
 
-class TaskResult(NamedTuple):
+class TaskResult(Record):
     """One line of the summary: a task's outcome, when that came about, and the text that explains it."""
 
     agent: AgentView | None
@@ -84,7 +84,7 @@ class TaskResult(NamedTuple):
 
 
 def read_cost(agent: AgentView) -> float | None:
-    reported = (agent.check and agent.check.cost, agent.session and agent.session.usage.cost)
+    reported = (agent.check.cost if agent.check else None, agent.session.usage.cost if agent.session else None)
     return max(filter(None, reported), default=None)
 
 
@@ -230,4 +230,4 @@ def add_merge_order(checks: Mapping[str, WorkCheck]) -> dict[str, WorkCheck]:
         # Adding the depth puts a task strictly after every task below it, even one that finished later.
         return max(place_alone(item) + depth for depth, item in enumerate(stack))
 
-    return {key: check._replace(merge_order=place(check)) for key, check in checks.items()}
+    return {key: check.replace(merge_order=place(check)) for key, check in checks.items()}

@@ -37,7 +37,7 @@ def _read_end_from_screen(row: RowSnapshot, earlier: TurnEnd) -> TurnEnd:
         return earlier
     ending = row.answer_end if row.was_prompted else endings.keep_report(earlier.answer_end, row.answer_end)
     headline = endings.get_headline(ending) or ""
-    return earlier._replace(answer_end=ending, has_question=endings.is_question(ending), answer=headline)
+    return earlier.replace(answer_end=ending, has_question=endings.is_question(ending), answer=headline)
 
 
 def has_only_read_mail_since(end: TurnEnd, agent: AgentView) -> bool:

@@ -135,7 +135,9 @@ def describe_check_in_full(check: WorkCheck, task: TaskStatus | None = None) -> 
 
 
 def _search_as_json(search: UntestedSearch | None) -> dict[str, object] | None:
-    return search and {
+    if search is None:
+        return None
+    return {
         "running": search.is_running,
         "changes": [
             {
@@ -160,8 +162,10 @@ def _explain_why_not_finished(check: WorkCheck | None, task: TaskStatus | None) 
 
 def check_as_json(check: WorkCheck | None, task: TaskStatus | None) -> dict[str, object] | None:
     """Return the `check` object of `--json` output (docs/reference/json.md), or None without a check."""
-    base = check.evidence.base_tests if check else None
-    return check and {
+    if check is None:
+        return None
+    base = check.evidence.base_tests
+    return {
         "state": check.state.value,
         "summary": check.summary or None,
         "at": format_timestamp(check.updated_at) if check.updated_at else None,

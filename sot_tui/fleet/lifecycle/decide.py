@@ -7,13 +7,12 @@
 5. Accepted work can land. If it cannot, it needs the user.
 """
 
-from typing import NamedTuple
-
+from sot_tui.base.records import Record
 from sot_tui.fleet.lifecycle.phases import Cause, Phase, Step, TaskStatus
 from sot_tui.git.checks.check import CheckState, WorkCheck
 
 
-class Finding(NamedTuple):
+class Finding(Record):
     """One fact about a task: its cause, a detail to show to the user, and since when it has been true."""
 
     cause: Cause
@@ -21,7 +20,7 @@ class Finding(NamedTuple):
     since: float | None = None
 
 
-class Recovery(NamedTuple):
+class Recovery(Record):
     """What the engine may do for a planned task that has lost its turn to a reboot or a kill."""
 
     can_restart: bool = False
@@ -30,7 +29,7 @@ class Recovery(NamedTuple):
     """The agent runs again, and sending the task or a "continue" cannot make it do anything twice."""
 
 
-class TaskFacts(NamedTuple):
+class TaskFacts(Record):
     """What the services know about one task. `facts.py` collects it."""
 
     unstarted: Finding | None = None
@@ -125,7 +124,7 @@ def decide_phase(facts: TaskFacts) -> TaskStatus:
     if gone and not is_asking:
         return _need_user(gone) if gone.cause is Cause.NO_FOLDER else _enter(Phase.LANDED, gone)
     status = _decide_unfinished(facts) or _decide_unread_rejection(facts) or _decide_finished(facts)
-    return status._replace(is_users_doing=True) if _is_users_doing(facts, status.cause) else status
+    return status.replace(is_users_doing=True) if _is_users_doing(facts, status.cause) else status
 
 
 def _decide_unread_rejection(facts: TaskFacts) -> TaskStatus | None:
@@ -155,7 +154,7 @@ def _decide_unfinished(facts: TaskFacts) -> TaskStatus | None:
             return None
         if facts.can_wait_end:
             return _enter(Phase.WORKING, facts.wait)
-        return _need_user(facts.wait._replace(cause=Cause.DEAD_END))
+        return _need_user(facts.wait.replace(cause=Cause.DEAD_END))
     # An agent that was started by hand owes no result. Whatever it has left can be reviewed.
     if facts.is_planned and not facts.has_finished_turn:
         return _decide_after_stop(facts, Finding(Cause.NO_TURN, since=facts.turn_at))
@@ -200,9 +199,9 @@ def _decide_finished(facts: TaskFacts) -> TaskStatus:
         status = _need_user(landing)
     elif landing and landing.cause in _ON_ITS_WAY and status.phase is not Phase.NEEDS_YOU:
         status = _enter(Phase.LANDING, landing)
-    status = status._replace(is_being_checked=_is_being_checked(facts))
+    status = status.replace(is_being_checked=_is_being_checked(facts))
     # Every finished turn is checked, also that of work which is accepted or on its way.
-    return status._replace(step=Step.CHECK) if _is_check_due(facts) else status
+    return status.replace(step=Step.CHECK) if _is_check_due(facts) else status
 
 
 def _has_come_back(facts: TaskFacts, landing: Finding) -> bool:

@@ -8,9 +8,9 @@ from collections import defaultdict
 from collections.abc import Iterable
 from functools import cache
 from operator import attrgetter
-from typing import NamedTuple
 
 from sot_tui.agents.channels.request_form import PERMISSION
+from sot_tui.base.records import Record
 from sot_tui.fleet.lifecycle.first_starts import is_starting_up
 from sot_tui.fleet.lifecycle.phases import Cause, Phase, TaskStatus
 from sot_tui.fleet.lifecycle.start import Hold
@@ -44,7 +44,7 @@ _SHARED_STOPS = {
 """The needs that may have nothing to do with a task's own work."""
 
 
-class _Stop(NamedTuple):
+class _Stop(Record):
     """One started task that has stopped for a cause that others may share."""
 
     since: float
@@ -54,7 +54,7 @@ class _Stop(NamedTuple):
     """The command that the task asks to run, if any."""
 
 
-class _Peers(NamedTuple):
+class _Peers(Record):
     """The started tasks that run one agent in one project and mode."""
 
     stops: dict[tuple[str, str], list[_Stop]]

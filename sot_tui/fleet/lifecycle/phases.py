@@ -1,7 +1,8 @@
 """The phases of a task, the causes that put it there, and the steps that take it further."""
 
 from enum import Enum, auto
-from typing import NamedTuple
+
+from sot_tui.base.records import Record
 
 UNKNOWN_PHASE = "unknown, since no background service answers"
 
@@ -145,7 +146,7 @@ _UNSOUND = RESULT_PROBLEMS | {
 }
 
 
-class TaskStatus(NamedTuple):
+class TaskStatus(Record):
     """A task's phase, with its reason and the next step."""
 
     phase: Phase

@@ -1,8 +1,7 @@
 """What the engine stores about a task for its life cycle, as the fleet carries it."""
 
-from typing import NamedTuple
-
 from sot_tui.base.json_values import json_keys, none_as_zero
+from sot_tui.base.records import Record
 lazy from sot_tui.fleet.planned.values import PlannedTask
 
 
@@ -13,7 +12,7 @@ def identify_list(task: PlannedTask) -> str:
 
 @json_keys(run_started_at="run_started")
 @none_as_zero("run_started_at", "planned_at")
-class StartedTask(NamedTuple):
+class StartedTask(Record):
     """The planned task that an agent was started for. It is a part of `tui/tasks.json`."""
 
     id: str
@@ -31,7 +30,7 @@ class StartedTask(NamedTuple):
     """What has guarded its agent less than usual, as sentences."""
 
 
-class MissingFolder(NamedTuple):
+class MissingFolder(Record):
     """What the repository's record says of a listed task whose worktree is gone."""
 
     has_landed: bool = False

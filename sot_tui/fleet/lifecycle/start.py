@@ -3,13 +3,12 @@
 A "place" is one of the `max_working` slots for agents that work at the same time.
 """
 
-from typing import NamedTuple
-
+from sot_tui.base.records import Record
 from sot_tui.fleet.planned.conditions import IN_TURN, ConditionVerdict
 from sot_tui.fleet.planned.values import FIRST_START_NOTE, STARTING_NOTE, PlannedTask
 
 
-class Hold(NamedTuple):
+class Hold(Record):
     """Something that keeps a task from starting although its own condition is met."""
 
     reason: str
@@ -17,7 +16,7 @@ class Hold(NamedTuple):
     """True for a hold that passes with time, such as a usage limit. The task then counts as waiting, not as held."""
 
 
-class StartFacts(NamedTuple):
+class StartFacts(Record):
     condition: ConditionVerdict
     """Whether its time has come, or the task that it follows has finished."""
     hold: Hold | None = None
@@ -28,7 +27,7 @@ class StartFacts(NamedTuple):
     """Another task of its list is still finding out whether their agent starts."""
 
 
-class StartDecision(NamedTuple):
+class StartDecision(Record):
     """Whether a task starts now, with the task as it is then to be stored."""
 
     task: PlannedTask
@@ -50,12 +49,12 @@ def decide_start(task: PlannedTask, facts: StartFacts, now: float) -> StartDecis
     condition = facts.condition
     if not condition.is_met:
         held_since = (task.held_since or now) if condition.needs_user else None
-        return StartDecision(_hold(task, condition.obstacle)._replace(held_since=held_since))
-    free = task._replace(is_held=False, held_since=None)
+        return StartDecision(_hold(task, condition.obstacle).replace(held_since=held_since))
+    free = task.replace(is_held=False, held_since=None)
     if not task.when.kind:  # the user said "now"
-        return StartDecision(free._replace(note=STARTING_NOTE), wants_place=True)
+        return StartDecision(free.replace(note=STARTING_NOTE), wants_place=True)
     if facts.hold and facts.hold.ends_by_itself:
-        return StartDecision(free._replace(note=facts.hold.reason))
+        return StartDecision(free.replace(note=facts.hold.reason))
     if facts.hold:
         return StartDecision(_hold(free, facts.hold.reason))
     if facts.free_places > 0:
@@ -64,8 +63,8 @@ def decide_start(task: PlannedTask, facts: StartFacts, now: float) -> StartDecis
         note = "next"
     else:
         note = "" if task.when.kind == IN_TURN else "in turn"
-    return StartDecision(free._replace(note=note), wants_place=True)
+    return StartDecision(free.replace(note=note), wants_place=True)
 
 
 def _hold(task: PlannedTask, obstacle: str) -> PlannedTask:
-    return task._replace(note=f"held: {obstacle}" if obstacle else "", is_held=bool(obstacle))
+    return task.replace(note=f"held: {obstacle}" if obstacle else "", is_held=bool(obstacle))

@@ -100,10 +100,10 @@ def decide_agent_phase(fleet: Fleet, agent: AgentView, now: float) -> TaskStatus
     """Like `get_task_status`, for an agent that need not have a task yet."""
     facts = collect_facts(fleet, agent, now)
     if facts.wait and facts.wait.cause is Cause.WAIT:
-        facts = facts._replace(can_wait_end=not agent.end_reason and _can_anything_move(fleet, agent, now))
+        facts = facts.replace(can_wait_end=not agent.end_reason and _can_anything_move(fleet, agent, now))
     elif facts.wait and facts.wait.cause is Cause.ANSWER:
         can_answer_come = not agent.task or _can_answer_come(fleet, agent, now)
-        facts = facts._replace(can_wait_end=not agent.end_reason and can_answer_come)
+        facts = facts.replace(can_wait_end=not agent.end_reason and can_answer_come)
     return decide_phase(facts)
 
 

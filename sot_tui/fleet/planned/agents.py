@@ -1,11 +1,11 @@
 """The agents that a plan uses, and how it describes them. No I/O."""
 
 from collections.abc import Sequence
-from typing import NamedTuple
 
 from sot_tui.agents import arguments, catalog
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.permission_modes import EDITS_AND_CHECK, SANDBOX, USUAL
+from sot_tui.base.records import Record
 lazy from sot_tui.agents.definition import AgentDefinition
 lazy from sot_tui.fleet.planned.values import PlannedTask
 
@@ -15,7 +15,7 @@ _MEANINGS = {
 }
 
 
-class TaskAgent(NamedTuple):
+class TaskAgent(Record):
     """An agent as a planned task would start it."""
 
     key: str

@@ -5,9 +5,9 @@ The sender parses the text, so that a time is in the user's zone. The engine the
 
 import re
 import time
-from typing import NamedTuple
 
 from sot_tui.base.errors import UsageError
+from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
 
 IN_TURN = "turn"
@@ -29,7 +29,7 @@ _TIME = (
 DAY_SECS = 86400
 
 
-class StartCondition(NamedTuple):
+class StartCondition(Record):
     """When a planned task or a queued prompt may start."""
 
     kind: str = ""
@@ -48,7 +48,7 @@ class StartCondition(NamedTuple):
 NOW = StartCondition()
 
 
-class ConditionVerdict(NamedTuple):
+class ConditionVerdict(Record):
     """Whether a start condition is met, what is in its way if not, and which work a follower starts from."""
 
     is_met: bool = False

@@ -4,15 +4,15 @@ The engine that stores a plan compares its agents. For a server, home also compa
 """
 
 from collections.abc import Iterator
-from typing import NamedTuple
 
 from sot_tui.agents.permission_modes import SANDBOX
+from sot_tui.base.records import Record
 from sot_tui.fleet.planned.warnings import guards as warnings
 lazy from sot_tui.fleet.planned.agents import TaskAgent
 lazy from sot_tui.fleet.planned.warnings.values import PlanWarning
 
 
-class ProjectGuards(NamedTuple):
+class ProjectGuards(Record):
     """What a repository applies to every task."""
 
     settings: tuple[tuple[str, str], ...] = ()
@@ -31,10 +31,10 @@ class ProjectGuards(NamedTuple):
             is_approved = value == present.get(key) and key not in self.unapproved
             if is_approved or key == "copy":  # that is no command
                 in_force[key] = value
-        return self._replace(settings=tuple(in_force.items()))
+        return self.replace(settings=tuple(in_force.items()))
 
 
-class UsualWay(NamedTuple):
+class UsualWay(Record):
     """How a plan's agents would run on the user's machine, by the user's own choices."""
 
     has_sandbox: bool = False
@@ -42,7 +42,7 @@ class UsualWay(NamedTuple):
     """Each of the plan's agents that is expected to ask or to judge, with the user's agent that does."""
 
 
-class WeakerGuard(NamedTuple):
+class WeakerGuard(Record):
     """One way in which an agent is guarded less than usual."""
 
     warning: PlanWarning

@@ -1,23 +1,22 @@
 """A list of tasks or a review that an agent has proposed. It has no effect until the user agrees. No I/O."""
 
-from typing import NamedTuple
-
 from sot_tui.agents import catalog
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.records import Record
 from sot_tui.base.text import is_spelling_joiner
 
 MAX_CHARS = 20_000
 """The user has to read all of it."""
 
 
-class ProposedTask(NamedTuple):
+class ProposedTask(Record):
     """A task that the user has planned from a proposal."""
 
     id: str
     name: str
 
 
-class Proposal(NamedTuple):
+class Proposal(Record):
     """It is open until the user agrees or declines, and is kept until its agent has been told the outcome."""
 
     id: str

@@ -1,16 +1,16 @@
 """Finds the planned task that runs in a terminal, and the other tasks of its list. It needs no engine."""
 
 from collections.abc import Mapping
-from typing import NamedTuple
 
 from sot_tui.base.errors import UnreadableError
+from sot_tui.base.records import Record
 from sot_tui.fleet.planned import task_file
 from sot_tui.fleet.planned.task_file import StoredTask, TaskFileContents
 lazy from sot_tui.comm.home import CommHome
 lazy from sot_tui.fleet.planned.values import PlannedTask
 
 
-class TaskInList(NamedTuple):
+class TaskInList(Record):
     own: StoredTask
     siblings: tuple[StoredTask, ...]
     """The list's other tasks in their order, without those that have landed or were removed."""

@@ -2,12 +2,12 @@
 
 from collections.abc import Mapping
 from functools import partial
-from typing import NamedTuple
 
 from sot_tui.agents.sessions.turn_mark import TurnMark
 from sot_tui.base import paths
 from sot_tui.base.json_file import JsonFile
 from sot_tui.base.json_values import decode_stored, encode_value, json_keys, none_as_zero
+from sot_tui.base.records import Record
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.lifecycle.records import StartedTask, identify_list
 from sot_tui.fleet.planned.agents import TaskAgent
@@ -22,7 +22,7 @@ RUNNING = "running"
 _FILE_BYTES = 1 << 26
 
 
-class KeptEnvironment(NamedTuple):
+class KeptEnvironment(Record):
     """How to find the environment in which the user planned a task or started an agent. It has no secret."""
 
     pid: int = 0
@@ -44,7 +44,7 @@ class KeptEnvironment(NamedTuple):
 
 @json_keys(run_started_at="run_started", worked_secs="worked")
 @none_as_zero("run_started_at")
-class StoredTask(NamedTuple):
+class StoredTask(Record):
     """A planned task, with all that the engine needs to start it, or to pick it up again after a restart."""
 
     task: PlannedTask
@@ -88,10 +88,10 @@ class StoredTask(NamedTuple):
     """As in `TaskAgent`."""
 
     def give_to(self, agent: TaskAgent, other: TaskAgent | None = None) -> StoredTask:
-        task = self.task._replace(
+        task = self.task.replace(
             agent=agent.key, account=agent.account, arguments=agent.arguments, other_agent=other.key if other else ""
         )
-        return self._replace(task=task, login=agent.login, other=other, weaker_guards=agent.weaker_guards)
+        return self.replace(task=task, login=agent.login, other=other, weaker_guards=agent.weaker_guards)
 
     def swap_agents(self) -> StoredTask | None:
         """Return the task as its other agent would run it; None if it has none, or a start has already begun."""
@@ -102,7 +102,7 @@ class StoredTask(NamedTuple):
         return self.give_to(self.other, own)
 
 
-class TaskFileContents(NamedTuple):
+class TaskFileContents(Record):
     """The contents of `tui/tasks.json`. `tasks` are those that wait, start, or run without a result yet."""
 
     tasks: tuple[StoredTask, ...]

@@ -3,9 +3,9 @@
 import re
 from collections import Counter
 from collections.abc import Iterable
-from typing import NamedTuple
 
 from sot_tui.agents.prompts.syntax import begins_with_literal_slash
+from sot_tui.base.records import Record
 from sot_tui.base.text import short_hash
 
 RUNS = SIDE_BY_SIDE, IN_ORDER, PHASES = "side-by-side", "in-order", "phases"
@@ -32,13 +32,13 @@ _FILE = re.compile(r"""(?i)@?(["']?)((?:[~.]?/[^\n]*|\S+)\.(?:md|markdown|txt)|(
 """The path of a task list, such as `@notes/plan.md`, `"./my tasks.txt"` or `TODO`."""
 
 
-class ListedTask(NamedTuple):
+class ListedTask(Record):
     text: str
     parent: int | None = None
     """The index of the task that it follows."""
 
 
-class TaskList(NamedTuple):
+class TaskList(Record):
     """A list of tasks as the user gave it, with their choices about how to read it."""
 
     text: str = ""
@@ -53,7 +53,7 @@ class TaskList(NamedTuple):
     """The lines to plan although they would be left out."""
 
 
-class ListLine(NamedTuple):
+class ListLine(Record):
     """What became of one item of a list: a task, a step of a task, or nothing."""
 
     line: int
@@ -85,7 +85,7 @@ def summarize_earlier_lines(lines: Iterable[ListLine]) -> str:
     return f"Left out, from earlier plans: {counts}" if states.total() > 1 else ""
 
 
-class ListReport(NamedTuple):
+class ListReport(Record):
     """How a list was read."""
 
     source: TaskList

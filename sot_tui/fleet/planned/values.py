@@ -2,12 +2,12 @@
 
 import os
 from collections.abc import Sequence
-from typing import NamedTuple
 
 from sot_tui.base.clock import format_duration
 from sot_tui.base.errors import RefusedError, UsageError
 from sot_tui.base.json_values import json_keys, none_as_zero
 from sot_tui.base.program import shell_quote
+from sot_tui.base.records import Record
 from sot_tui.base.user_input import parse_seconds
 from sot_tui.fleet.planned.conditions import NOW, StartCondition, format_condition
 from sot_tui.git.checks.check import MAX_TRIES
@@ -24,7 +24,7 @@ FIRST_START_NOTE = "waits for the first task's agent to start"
 
 @json_keys(wants_review="review", max_tries="tries", time_limit_secs="time_limit")
 @none_as_zero("held_since")
-class PlannedTask(NamedTuple):
+class PlannedTask(Record):
     """A task that has no agent and no worktree yet."""
 
     id: str

@@ -2,9 +2,9 @@
 
 import re
 from collections.abc import Iterable, Mapping
-from typing import NamedTuple
 
 from sot_tui.base.paths import WORKTREE_BRANCH_PREFIX
+from sot_tui.base.records import Record
 from sot_tui.fleet import labels
 from sot_tui.fleet.overview import quote_title
 from sot_tui.fleet.roster import get_roster
@@ -35,7 +35,7 @@ def get_title(agent: AgentView) -> str:
     return labels.build_agent_label_from_unique_name(agent, "", "").title
 
 
-class TaskBranch(NamedTuple):
+class TaskBranch(Record):
     """Where an agent's work is. `repository` is the shared git folder."""
 
     repository: str

@@ -1,9 +1,9 @@
 """Parses the user's filter text and applies it to the agent list. No I/O."""
 
 from collections.abc import Iterable
-from typing import NamedTuple
 
 from sot_tui.base import user_input
+from sot_tui.base.records import Record
 from sot_tui.base.text import compose
 from sot_tui.fleet.checks.current import get_check_to_show
 from sot_tui.fleet.checks.wording import describe_check
@@ -15,7 +15,7 @@ lazy from sot_tui.fleet.values.fleet import Fleet
 _FILTER_FIELDS = frozenset({"state", "host", "is"})
 
 
-class FilterTerm(NamedTuple):
+class FilterTerm(Record):
     """One whitespace-separated term of a filter."""
 
     field: str

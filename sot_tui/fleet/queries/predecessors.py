@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from sot_tui.base.paths import WORKTREE_BRANCH_PREFIX
+from sot_tui.base.records import Record
 from sot_tui.fleet import labels
 from sot_tui.fleet.identity_cache import cache_last_result
 from sot_tui.fleet.lifecycle.phases import Cause, Phase
@@ -18,7 +19,7 @@ lazy from sot_tui.fleet.values.fleet import Fleet
 _UNUSABLE = frozenset({Cause.MERGE, Cause.FOLLOWS_REJECTED, Cause.UNFINISHED_MERGE, Cause.NO_BRANCH, Cause.NO_FOLDER})
 
 
-class Candidate(NamedTuple):
+class Candidate(Record):
     agent: AgentView
     title: str
     reason: str | None

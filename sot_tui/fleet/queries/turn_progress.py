@@ -1,8 +1,7 @@
 """Decides whether `sot-tui wait` can stop waiting for an agent, using the same states as the dashboard. No I/O."""
 
-from typing import NamedTuple
-
 from sot_tui.base.clock import is_within
+from sot_tui.base.records import Record
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.checks.current import get_current_check
 from sot_tui.fleet.checks.wording import describe_check, describe_check_in_full
@@ -20,7 +19,7 @@ lazy from sot_tui.fleet.values.fleet import Fleet
 _STOPPED = {State.BLOCKED: "blocked", State.ERROR: "failed", State.INTERRUPTED: "failed"}
 
 
-class TurnWaitStatus(NamedTuple):
+class TurnWaitStatus(Record):
     """The result of one check by `sot-tui wait`: the agent's status, and how its turn ended.
 
     `outcome` is None while the command should keep waiting.
@@ -108,7 +107,7 @@ def include_check(turn: TurnWaitStatus, fleet: Fleet, agent: AgentView, now: flo
         return turn
     if agent.check is None:
         reason = "it needs the background service, and a project that checks each turn or spawn --tries"
-        return turn._replace(outcome="failed", text=f"not checked: {reason}")
+        return turn.replace(outcome="failed", text=f"not checked: {reason}")
     task = decide_agent_phase(fleet, agent, now)
     if task.phase is Phase.REJECTED or (check is None and task.phase is Phase.NEEDS_YOU):
         return TurnWaitStatus(task.reason, "failed", task.reason)

@@ -11,7 +11,10 @@ import types
 from collections.abc import Mapping
 from typing import Any
 
+from msgspec.structs import astuple
+
 from sot_tui.base import json_values
+from sot_tui.base.records import Record
 from sot_tui.fleet.values.fleet import Fleet
 
 HEARTBEAT_SECS = 4.0
@@ -25,33 +28,29 @@ def compute_fleet_delta(old: Fleet, newer: Fleet, *, by_field: bool = False) -> 
     With `by_field`, a changed record is reduced to its changed fields, under the key `patch`.
     """
     result: dict[str, Any] = {}
-    for field, before, after in zip(json_values.list_json_fields(Fleet), old, newer, strict=True):
+    for field, before, after in zip(json_values.list_json_fields(Fleet), astuple(old), astuple(newer), strict=True):
         if isinstance(before, Mapping) and isinstance(after, Mapping):
             change = _compute_mapping_delta(before, after, by_field=by_field)
             if change:
                 result[field.key] = change
         elif _values_differ(before, after):
-            if by_field and _is_named_tuple(before) and _is_named_tuple(after):
+            if by_field and isinstance(before, Record) and isinstance(after, Record):
                 result.setdefault("patch", {})[field.key] = _encode_changed_fields(before, after)
             else:
                 result[field.key] = field.encode(after)
     return result
 
 
-def _is_named_tuple(value: object) -> bool:
-    return isinstance(value, tuple) and hasattr(value, "_fields")
-
-
 def _encode_changed_fields(before: Any, after: Any) -> dict[str, Any]:
-    pairs = zip(json_values.list_json_fields(after.__class__), before, after, strict=True)
+    pairs = zip(json_values.list_json_fields(after.__class__), astuple(before), astuple(after), strict=True)
     return {field.key: field.encode(new) for field, old, new in pairs if _values_differ(old, new)}
 
 
 def _apply_record_patch(before: Any, patch: Any) -> Any:
-    if not _is_named_tuple(before) or not isinstance(patch, dict):
+    if not isinstance(before, Record) or not isinstance(patch, dict):
         raise json_values.JsonDecodingError("it is no change of a record")
     fields = [field for field in json_values.list_json_fields(before.__class__) if field.key in patch]
-    return before._replace(**{field.name: field.decode(patch[field.key], lenient=True) for field in fields})
+    return before.replace(**{field.name: field.decode(patch[field.key], lenient=True) for field in fields})
 
 
 def _get_record_patches(delta: dict[str, Any]) -> dict[str, Any]:
@@ -67,7 +66,7 @@ def _compute_mapping_delta(before: Mapping[str, Any], after: Mapping[str, Any], 
     put = {key: value for key, value in after.items() if key not in before or _values_differ(before[key], value)}
     gone = [key for key in before if key not in after]
     delta: dict[str, Any] = {}
-    patched = [key for key, value in put.items() if key in before and _is_named_tuple(value)] if by_field else []
+    patched = [key for key, value in put.items() if key in before and isinstance(value, Record)] if by_field else []
     if patched:
         delta["patch"] = {key: _encode_changed_fields(before[key], put.pop(key)) for key in patched}
     if put:
@@ -94,7 +93,7 @@ def apply_fleet_delta(old: Fleet, delta: Any) -> Fleet:
         raise json_values.JsonDecodingError("it is no change of a fleet")
     patches = _get_record_patches(delta)
     new: dict[str, Any] = {}
-    for field, before in zip(json_values.list_json_fields(Fleet), old, strict=True):
+    for field, before in zip(json_values.list_json_fields(Fleet), astuple(old), strict=True):
         if field.key in delta:
             if isinstance(before, Mapping):
                 new[field.name] = _apply_mapping_delta(field.json_type, before, delta[field.key])
@@ -102,7 +101,7 @@ def apply_fleet_delta(old: Fleet, delta: Any) -> Fleet:
                 new[field.name] = field.decode(delta[field.key], lenient=True)
         if field.key in patches:
             new[field.name] = _apply_record_patch(before, patches[field.key])
-    return old._replace(**new)
+    return old.replace(**new)
 
 
 def _apply_mapping_delta(mapping_type: Any, before: Mapping[str, Any], delta: Any) -> Mapping[str, Any]:

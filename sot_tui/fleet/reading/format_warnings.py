@@ -5,10 +5,10 @@ It reads logs, and asks a program for its version only if something is wrong.
 
 import os
 from collections.abc import Iterable, Mapping
-from typing import NamedTuple
 
 from sot_tui.agents import catalog, custom_agents
 from sot_tui.agents.releases import versions
+from sot_tui.base.records import Record
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.turns.last_turn import get_turn
 from sot_tui.fleet.values.terminals import FormatWarning
@@ -22,7 +22,7 @@ LOG_DELAY_SECS = 15.0
 """How long after a turn its log may still be missing."""
 
 
-class TerminalDoubts(NamedTuple):
+class TerminalDoubts(Record):
     """What the engine has learnt by following an agent in one of our terminals."""
 
     screen_problem: str | None = None
@@ -37,7 +37,7 @@ def add_log_warnings(fleet: Fleet, home: CommHome, environ: Mapping[str, str]) -
         return fleet
     definitions = custom_agents.load_agent_definitions(home.disk, environ).tables
     warnings = collect_warnings(agents, {}, definitions, environ, home.clock.now())
-    return fleet._replace(format_warnings={**fleet.format_warnings, **warnings})
+    return fleet.replace(format_warnings={**fleet.format_warnings, **warnings})
 
 
 def collect_warnings(

@@ -10,6 +10,8 @@ from contextlib import closing, contextmanager, suppress
 from types import MappingProxyType
 from typing import Any
 
+from msgspec.structs import asdict
+
 from sot_tui.agents.sessions import handle_links
 from sot_tui.agents.sessions.discovery import SessionScanner
 from sot_tui.base import json_values, paths
@@ -25,10 +27,8 @@ from sot_tui.fleet.values.engine import ServiceFailure
 from sot_tui.fleet.values.fleet import Fleet
 from sot_tui.fleet.values.mail import InboxSummary, MailCountStatus
 from sot_tui.fleet.values.registry_lock import (
-    STUCK_LOCK_SECS,
     RegistryLockPhase,
     RegistryLockState,
-    update_lock_state_from_inspection,
 )
 from sot_tui.fleet.values.terminals import RowSnapshot
 lazy from sot_tui.client import client as wire
@@ -124,13 +124,13 @@ def scan_fleet(
         return fleet
     mail = _read_mail_of_all_addresses(home, environ, fleet)
     lock = _inspect_registry_lock_twice_if_stuck(home)
-    return fleet._replace(mail=MappingProxyType(mail), lock=lock, snoozes=snoozes.read_snoozes(home, environ).by_handle)
+    return fleet.replace(mail=MappingProxyType(mail), lock=lock, snoozes=snoozes.read_snoozes(home, environ).by_handle)
 
 
 def _with_pull_requests_and_held_mail(home: CommHome, environ: Mapping[str, str], fleet: Fleet) -> Fleet:
     pull_requests = PullRequestCache(home, environ).read().get_pull_request_status_by_folder()
     notice_failures = mail_notice_failures.read_mail_notice_failures(home, environ)
-    return fleet._replace(
+    return fleet.replace(
         pull_requests=MappingProxyType(pull_requests), mail_notice_failures=MappingProxyType(notice_failures)
     )
 
@@ -176,11 +176,11 @@ def _join_terminals_with_files(
     faults = tuple(ServiceFailure(service, message, home.clock.now()) for service, message in errors.items() if message)
 
     # Join them. The terminals come first, because each later step looks them up.
-    fleet = fleet._replace(
+    fleet = fleet.replace(
         rows={terminal.id: terminal for terminal in terminals or ()}, session_links=links, service_failures=faults
     )
-    fleet = fleet._replace(sessions=session_matching.match_sessions_to_agents(fleet, sessions, links, home.clock.now()))
-    fleet = fleet._replace(mail={**fleet.mail, **_read_mail_of_terminals(home, fleet)})
+    fleet = fleet.replace(sessions=session_matching.match_sessions_to_agents(fleet, sessions, links, home.clock.now()))
+    fleet = fleet.replace(mail={**fleet.mail, **_read_mail_of_terminals(home, fleet)})
     return _with_prompt_queues(fleet, queues)
 
 
@@ -191,7 +191,7 @@ def _with_questions_to_user(home: CommHome, fleet: Fleet) -> Fleet:
     summary = open_questions.complete_user_summary(
         home, fleet.operator, InboxSummary(), unopened_messages=(), listed=()
     )
-    return fleet._replace(mail={fleet.operator: summary})
+    return fleet.replace(mail={fleet.operator: summary})
 
 
 def _read_prompt_queues(home: CommHome, environ: Mapping[str, str]) -> tuple[QueueFileContents, str]:
@@ -206,7 +206,7 @@ def _with_prompt_queues(fleet: Fleet, stored: QueueFileContents) -> Fleet:
     """Add the prompt queues, each marked with the agent that it belongs to."""
     wire_keys = {agent.queue_key: agent.wire_key for agent in get_roster(fleet)} if stored.queues else {}
     queues = {key: queue.to_prompt_queue(line=wire_keys.get(key, "")) for key, queue in stored.queues.items()}
-    return fleet._replace(queues=queues, sent_prompts=stored.sent)
+    return fleet.replace(queues=queues, sent_prompts=stored.sent)
 
 
 def with_task_files(home: CommHome, environ: Mapping[str, str], fleet: Fleet) -> tuple[Fleet, dict[str, str]]:
@@ -214,21 +214,21 @@ def with_task_files(home: CommHome, environ: Mapping[str, str], fleet: Fleet) ->
 
     Also returns an error message for each service, which is empty if its files could be read.
     """
-    fleet = fleet._replace(**read_turns(home.disk, environ)._asdict())
+    fleet = fleet.replace(**asdict(read_turns(home.disk, environ)))
     errors = dict.fromkeys(("reviewers", "checks", "merges", "planned tasks"), "")  # in the order that they are shown
     with _noting_unreadable_file(errors, "planned tasks"):
         tasks = task_file.read_task_file(home, environ)
-        fleet = fleet._replace(planned_tasks=tasks.planned, started_tasks=tasks.started)
-        fleet = fleet._replace(decisions=read_decisions(home.disk, environ))
+        fleet = fleet.replace(planned_tasks=tasks.planned, started_tasks=tasks.started)
+        fleet = fleet.replace(decisions=read_decisions(home.disk, environ))
     with _noting_unreadable_file(errors, "checks"):
         checks = read_checks(home, environ)
         if checks and endpoints.find_running_engine(home, environ):  # only an engine notices that a result has lapsed
-            fleet = fleet._replace(checks=checks)
+            fleet = fleet.replace(checks=checks)
     with _noting_unreadable_file(errors, "reviewers"):
-        fleet = fleet._replace(reviews=read_reviews(home, environ))
+        fleet = fleet.replace(reviews=read_reviews(home, environ))
     with _noting_unreadable_file(errors, "merges"):
-        fleet = fleet._replace(merges=read_merges(home.disk, environ), shell_landings=read_landing_folders(environ))
-        fleet = fleet._replace(offers=read_offers(environ))
+        fleet = fleet.replace(merges=read_merges(home.disk, environ), shell_landings=read_landing_folders(environ))
+        fleet = fleet.replace(offers=read_offers(environ))
     return fleet, errors
 
 
@@ -271,7 +271,7 @@ def add_external_agents_to_startup_snapshot(
     except SotError, OSError:
         return None
     matched = session_matching.match_sessions_to_agents(fleet, sessions, links, home.clock.now())
-    return fleet._replace(sessions=MappingProxyType(matched), session_links=MappingProxyType(links))
+    return fleet.replace(sessions=MappingProxyType(matched), session_links=MappingProxyType(links))
 
 
 def fetch_terminals_from_daemon(
@@ -312,16 +312,12 @@ def _parse_terminal(payload: Any) -> RowSnapshot:
 
 
 def _parse_legacy_terminal(payload: Any) -> RowSnapshot:
-    keys = ("workspace_id", "slug", "label", "project_root", "agent", "phase", "agent_name")
-    return RowSnapshot._make(str(payload[key]) for key in keys)
-
-
-def _inspect_registry_lock_twice_if_stuck(home: CommHome) -> RegistryLockState:
-    """Inspect the registry lock. If it looks stuck, look again, in case it was held only for a brief write."""
-    state = update_lock_state_from_inspection(
-        RegistryLockState(), read_registry_lock_state(home), home.clock.monotonic()
+    return RowSnapshot(
+        id=str(payload["workspace_id"]),
+        slug=str(payload["slug"]),
+        label=str(payload["label"]),
+        root=str(payload["project_root"]),
+        agent=str(payload["agent"]),
+        phase=str(payload["phase"]),
+        handle=str(payload["agent_name"]),
     )
-    if state.phase is RegistryLockPhase.FREE or state.age_s < STUCK_LOCK_SECS:
-        return state
-    home.clock.sleep(LOCK_RECHECK_SECS)
-    return update_lock_state_from_inspection(state, read_registry_lock_state(home), home.clock.monotonic())

@@ -4,11 +4,11 @@ import os
 import re
 from collections.abc import Mapping
 from contextlib import suppress
-from typing import NamedTuple
 
 from sot_tui.agents import catalog
 from sot_tui.base import config, paths, text_encoding
 from sot_tui.base.jsonline import get_str
+from sot_tui.base.records import Record
 lazy from sot_tui.base.disk import Disk
 
 _ID_LINE = re.compile(rb"""workspace_id\s*=\s*["']([\w.-]+)""")
@@ -16,13 +16,13 @@ _MAX_FILE_BYTES = 1 << 18
 _MAX_TITLE_CHARS = 200
 
 
-class StoredTerminals(NamedTuple):
+class StoredTerminals(Record):
     ids: frozenset[str]
     is_complete: bool
     """False if a file did not tell whose it is, so that no terminal is known to be removed."""
 
 
-class StoredAgent(NamedTuple):
+class StoredAgent(Record):
     kind: str
     """The key of its program; empty for a shell or a plain command."""
     title: str

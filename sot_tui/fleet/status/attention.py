@@ -6,9 +6,9 @@ No I/O: the current time is an argument.
 from collections.abc import Mapping
 from enum import Enum
 from types import MappingProxyType
-from typing import NamedTuple
 
 from sot_tui.base.clock import parse_timestamp
+from sot_tui.base.records import Record
 from sot_tui.fleet.checks.current import has_ended_with_question
 from sot_tui.fleet.evidence import NONE, REGISTRY, derive_lasting_state
 from sot_tui.fleet.lifecycle.phases import Cause, Phase, TaskStatus
@@ -56,7 +56,7 @@ _NEEDS_WHILE_WORKING = frozenset(
 """A limit or an outage is news even if it passes, and a stuck prompt or message stays so."""
 
 
-class AttentionItem(NamedTuple):
+class AttentionItem(Record):
     """Something that needs the user's attention, with the reason and start time."""
 
     agent: AgentView | None
@@ -65,7 +65,7 @@ class AttentionItem(NamedTuple):
     since: float | None
 
 
-class DashboardHeaderCounts(NamedTuple):
+class DashboardHeaderCounts(Record):
     """The totals shown in the dashboard's header."""
 
     needs: int

@@ -1,8 +1,7 @@
 """Builds the state, summary and age that are displayed for an agent. No I/O: the current time is an argument."""
 
-from typing import NamedTuple
-
 from sot_tui.base.clock import format_age, parse_timestamp
+from sot_tui.base.records import Record
 from sot_tui.fleet.lifecycle.phases import Cause
 from sot_tui.fleet.lifecycle.status import get_task_status
 from sot_tui.fleet.notice_policy import find_stalled_mail
@@ -26,7 +25,7 @@ DONE_ON_OTHER_MACHINE = "done, its machine clears it"
 """The summary of a finished agent on another machine."""
 
 
-class AgentDisplayStatus(NamedTuple):
+class AgentDisplayStatus(Record):
     """The status that the list displays for one agent."""
 
     state: State

@@ -25,10 +25,10 @@ def read_peer_mail(home: CommHome, handle: str, mail: InboxSummary) -> InboxSumm
         kind, _, _ = questions.split_message(newest.msg if newest else "")
         is_notice = newest is not None and newest.sender == NOTICE_SENDER  # such as the outcome of a proposal
         is_reply = is_notice or kind in {questions.ANSWER, questions.UNANSWERED}
-        mail = mail._replace(newest_at=sent_at, replied_at=sent_at if is_reply else 0.0)
+        mail = mail.replace(newest_at=sent_at, replied_at=sent_at if is_reply else 0.0)
     with suppress(UnreadableError):  # counting reports an inbox that cannot be read
         asked = questions.read_open_questions(home, handle) if mail.total else []
-        mail = mail._replace(
+        mail = mail.replace(
             asked=tuple(
                 PeerQuestion(question.id, question.asker, handle, question.one_line_title, question.since)
                 for question in asked

@@ -1,10 +1,10 @@
 """The state of a review by an agent, its wording, and its file `tui/reviewers.json`, which only the engine writes."""
 
 from collections.abc import Mapping
-from typing import NamedTuple
 
 from sot_tui.agents import catalog
 from sot_tui.base import paths
+from sot_tui.base.records import Record
 lazy from sot_tui.agents.sessions.session import Session
 lazy from sot_tui.base.json_file import JsonFile
 lazy from sot_tui.base.json_values import decode_stored
@@ -17,7 +17,7 @@ DONE = "done"
 FAILED = "failed"
 
 
-class AgentReview(NamedTuple):
+class AgentReview(Record):
     """The last review that the user requested of one folder."""
 
     id: str = ""

@@ -3,8 +3,7 @@
 The list, the pane's header and the top bar all take them from here, so they cannot contradict each other.
 """
 
-from typing import NamedTuple
-
+from sot_tui.base.records import Record
 from sot_tui.fleet.lifecycle.phases import Cause, Phase, TaskStatus
 from sot_tui.fleet.status.attention import AttentionReason
 from sot_tui.fleet.values.states import State
@@ -12,7 +11,7 @@ from sot_tui.git.checks.check import CheckState
 lazy from sot_tui.fleet.overview import AgentListEntry
 
 
-class Sign(NamedTuple):
+class Sign(Record):
     state: State
     """The state whose symbol the line gets. It need not be the agent's own."""
     word: str

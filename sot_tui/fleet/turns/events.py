@@ -10,11 +10,11 @@ is any sign of activity, reported at once and without that wait.
 
 from collections.abc import Collection, Iterator, Mapping
 from enum import Enum, auto
-from typing import NamedTuple
 
 from sot_tui.agents import catalog
 from sot_tui.agents.report import SCREEN, TITLE
 from sot_tui.base.clock import CLOCK_SLACK_SECS
+from sot_tui.base.records import Record
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.evidence import NO_REASON, REGISTRY, SETTLE_SECS, DerivedAgentState
 from sot_tui.fleet.roster import get_roster
@@ -63,7 +63,7 @@ class Turn(Enum):
     """An early hint for caches: the agent may have done something. Sent at once, and several times in a turn."""
 
 
-class TurnEvent(NamedTuple):
+class TurnEvent(Record):
     """Something that happened to an agent, with its state now and its last settled state before that."""
 
     kind: Turn
@@ -228,7 +228,7 @@ class TurnTracker:
             return
         # Wait for the details. A placeholder for the previous state keeps the status new until they arrive.
         if _is_status_text_pending(status, session) and self._wait_until((status.since or 0.0) + SETTLE_SECS, history):
-            history.settled = previous or status._replace(state=State.SILENT, masked=None)
+            history.settled = previous or status.replace(state=State.SILENT, masked=None)
             return
         signature = (status.since, status.summary)
         is_old = status.source == SCREEN and row is not None and row.id in self._unread_rows
@@ -240,13 +240,13 @@ class TurnTracker:
         history.settled = status
         history.signatures[status.reported] = signature
         if is_news:
-            yield event._replace(kind=Turn.CHANGED)
+            yield event.replace(kind=Turn.CHANGED)
         if is_reported:
             history.in_turn = False
             return
         kind = self._follow_turn(status, history, is_news=is_news)
         if kind:
-            yield event._replace(kind=kind)
+            yield event.replace(kind=kind)
 
     def _follow_turn(self, status: DerivedAgentState, history: _AgentHistory, *, is_news: bool) -> Turn | None:
         """Record whether the agent is in a turn, and return the step of the turn that it has just taken."""

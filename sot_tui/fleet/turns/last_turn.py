@@ -23,7 +23,7 @@ def get_turn(agent: AgentView, now: float) -> AgentTurn:
     session = agent.session
     turn = _follow_log(agent, session, now) if session and session.transcript else _follow_reports(agent, now)
     if turn.has_finished and turn.run_started_at is None and agent.row:
-        turn = turn._replace(run_started_at=agent.row.run_stamp)
+        turn = turn.replace(run_started_at=agent.row.run_stamp)
     mail = agent.mail
     if (
         turn.earlier_mail is None
@@ -31,9 +31,9 @@ def get_turn(agent: AgentView, now: float) -> AgentTurn:
         and (mail.unread or mail.count_status is MailCountStatus.COUNTED)
     ):
         # The two times are compared only this once, so a later step of the clock hides no new mail.
-        turn = turn._replace(earlier_mail=mail.newest_at if int(turn.logged_start) > mail.newest_at else 0.0)
+        turn = turn.replace(earlier_mail=mail.newest_at if int(turn.logged_start) > mail.newest_at else 0.0)
     refusal = _find_login_refusal(agent, turn, now)
-    return turn if refusal == turn.login_refusal else turn._replace(login_refusal=refusal)
+    return turn if refusal == turn.login_refusal else turn.replace(login_refusal=refusal)
 
 
 def mark_present(fleet: Fleet, agent: AgentView, now: float) -> TurnMark:
@@ -87,13 +87,13 @@ def _follow_log(agent: AgentView, session: Session, now: float) -> AgentTurn:
     if last.answered_at and session.answered_at and session.answered_at != last.answered_at:
         return _finish_logged_turn(last, 0.0, session.answered_at)
     answered_at = session.answered_at or last.answered_at
-    return last._replace(state=TurnState.FINISHED, logged_start=last.logged_start or 0.0, answered_at=answered_at)
+    return last.replace(state=TurnState.FINISHED, logged_start=last.logged_start or 0.0, answered_at=answered_at)
 
 
 def _finish_logged_turn(last: AgentTurn, began: float, ended: float) -> AgentTurn:
     was_seen_running = last.logged_start == began and not last.has_finished
     turn = last if was_seen_running else AgentTurn(logged_start=began)
-    return turn._replace(state=TurnState.FINISHED, mark=TurnMark(None, ended), answered_at=ended, run_started_at=None)
+    return turn.replace(state=TurnState.FINISHED, mark=TurnMark(None, ended), answered_at=ended, run_started_at=None)
 
 
 def _judge_unlogged_end(agent: AgentView, session: Session, now: float) -> TurnState:
@@ -118,7 +118,7 @@ def _follow_reports(agent: AgentView, now: float) -> AgentTurn:
     if last.state is TurnState.RUNNING:
         state = _judge_reported_end(agent, now, had_log=had_log)
         keeps_stamp = had_log or state is TurnState.RUNNING or agent.end_reason
-        return last._replace(state=state, mark=last.mark if keeps_stamp else reported)
+        return last.replace(state=state, mark=last.mark if keeps_stamp else reported)
     if status.reported is State.WORKING:
         return last if had_log and status.is_starting else AgentTurn(TurnState.RUNNING, reported)
     # A short turn may never be seen running. Its outcome proves it.
@@ -148,8 +148,8 @@ def _judge_reported_end(agent: AgentView, now: float, *, had_log: bool) -> TurnS
 
 def _with_state(turn: AgentTurn, state: TurnState) -> AgentTurn:
     """A turn that proves to go on loses its number, since others may end before it."""
-    mark = turn.mark._replace(number=None) if state is TurnState.RUNNING else turn.mark
-    return turn._replace(state=state, mark=mark)
+    mark = turn.mark.replace(number=None) if state is TurnState.RUNNING else turn.mark
+    return turn.replace(state=state, mark=mark)
 
 
 def _reports_done(agent: AgentView, now: float) -> bool:

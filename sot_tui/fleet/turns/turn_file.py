@@ -1,16 +1,16 @@
 """The numbered turns on disk: `tui/turn-numbers.json`, which only the engine writes."""
 
 from collections.abc import Mapping
-from typing import NamedTuple
 
 from sot_tui.base import paths
 from sot_tui.base.json_file import JsonFile, stored_as
 from sot_tui.base.json_values import encode_value
+from sot_tui.base.records import Record
 from sot_tui.fleet.turns.values import AgentTurn
 lazy from sot_tui.base.disk import Disk
 
 
-class NumberedTurns(NamedTuple):
+class NumberedTurns(Record):
     """The two fields of `Fleet` with these names."""
 
     turns: Mapping[str, AgentTurn]

@@ -1,10 +1,10 @@
 """What the engine records about each agent's last turn."""
 
 from enum import Enum, auto
-from typing import NamedTuple
 
 from sot_tui.agents.sessions.turn_mark import TurnMark
 from sot_tui.base.json_values import json_keys
+from sot_tui.base.records import Record
 
 
 class TurnState(Enum):
@@ -16,7 +16,7 @@ class TurnState(Enum):
 
 
 @json_keys(run_started_at="run_started")
-class AgentTurn(NamedTuple):
+class AgentTurn(Record):
     """An agent's last turn. Its times only identify things, and are compared for equality."""
 
     state: TurnState = TurnState.STOPPED

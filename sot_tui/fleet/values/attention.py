@@ -1,11 +1,10 @@
 """What the user has put off or has missed: snoozes and absences."""
 
-from typing import NamedTuple
-
 from sot_tui.base.json_values import none_as_zero
+from sot_tui.base.records import Record
 
 
-class AgentStateWhenSnoozed(NamedTuple):
+class AgentStateWhenSnoozed(Record):
     """An agent's state and mail when the user snoozed it. The snooze lasts while they are unchanged."""
 
     state: str = ""
@@ -17,7 +16,7 @@ class AgentStateWhenSnoozed(NamedTuple):
 
 
 @none_as_zero("since", "until")
-class Absence(NamedTuple):
+class Absence(Record):
     """A time in which the user was away. `since` is None if no absence is known, and `until` while it lasts."""
 
     since: float | None = None

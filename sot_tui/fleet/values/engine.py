@@ -1,13 +1,13 @@
 """An engine's role, and the failures of its services."""
 
 from enum import Enum
-from typing import NamedTuple
 
 from sot_tui.base.json_values import json_keys
+from sot_tui.base.records import Record
 
 
 @json_keys(message="sentence", service="duty")
-class ServiceFailure(NamedTuple):
+class ServiceFailure(Record):
     """An ongoing failure of one of the engine's services."""
 
     service: str

@@ -2,12 +2,12 @@
 
 from collections.abc import Iterable, Mapping
 from types import MappingProxyType
-from typing import NamedTuple
 
 from sot_tui.agents.sessions.handle_links import HandleSessionLink
 from sot_tui.agents.sessions.session import Session
 from sot_tui.base.clock import is_last_seen_recent
 from sot_tui.base.json_values import json_keys
+from sot_tui.base.records import Record
 from sot_tui.comm.registry import LIVE_SECS
 from sot_tui.fleet.lifecycle.records import MissingFolder, StartedTask
 from sot_tui.fleet.merges import MergedTask, MergeQueueEntry
@@ -45,7 +45,7 @@ from sot_tui.git.status import GitStatus
     session_links="links",
     is_away="away",
 )
-class Fleet(NamedTuple):
+class Fleet(Record):
     """An immutable snapshot of everything the dashboard shows. `engine.fleet_events` builds each new revision."""
 
     home: str = ""

@@ -1,9 +1,9 @@
 """The counts and open questions of an inbox, and why its agent has not been notified."""
 
 from enum import Enum
-from typing import NamedTuple
 
 from sot_tui.base.json_values import json_keys
+from sot_tui.base.records import Record
 from sot_tui.fleet.values.requests import PendingAgentRequest
 
 MAIL_SECS = 60.0
@@ -19,7 +19,7 @@ class MailCountStatus(Enum):
     FAULT = "could not be counted"
 
 
-class PeerQuestion(NamedTuple):
+class PeerQuestion(Record):
     """A question from the address `asker` to the agent `to` that has had no reply yet. Its title is untrusted."""
 
     id: str
@@ -34,7 +34,7 @@ class PeerQuestion(NamedTuple):
 
 
 @json_keys(count_status="trust", error="words")
-class InboxSummary(NamedTuple):
+class InboxSummary(Record):
     """The message counts and open questions of one inbox.
 
     `count_status` says whether the last count succeeded, and so whether the numbers are current.
@@ -78,7 +78,7 @@ class InboxSummary(NamedTuple):
         return self.waiting_since or self.oldest
 
 
-class MailNoticeFailure(NamedTuple):
+class MailNoticeFailure(Record):
     """Why an agent with unread mail has not been notified of it or has not read it, and since when."""
 
     reason: str

@@ -1,16 +1,15 @@
 """The prompts that wait to be sent to an agent."""
 
-from typing import NamedTuple
-
 from sot_tui.agents.sessions.turn_mark import TurnMark
 from sot_tui.base.json_values import json_keys
+from sot_tui.base.records import Record
 from sot_tui.fleet.planned.conditions import NOW, StartCondition
 
 CONTINUE_PROMPT = "continue"
 """What an agent is sent to go on with a turn that was stopped."""
 
 
-class Continuation(NamedTuple):
+class Continuation(Record):
     """Marks a queued "continue" for a stopped turn. It lapses if the agent goes on without it."""
 
     at: float = 0.0
@@ -22,7 +21,7 @@ class Continuation(NamedTuple):
 
 
 @json_keys(is_sending="sending")
-class QueuedPrompt(NamedTuple):
+class QueuedPrompt(Record):
     """A prompt from the user that has not been delivered to its agent yet."""
 
     id: str
@@ -35,7 +34,7 @@ class QueuedPrompt(NamedTuple):
     """It is the task that the agent was started with."""
 
 
-class SentPrompt(NamedTuple):
+class SentPrompt(Record):
     """An agent's latest delivered prompt. The agent may look idle for a while before its turn shows."""
 
     sent_at: float = 0.0
@@ -47,7 +46,7 @@ class SentPrompt(NamedTuple):
 
 
 @json_keys(stuck_agent_key="stuck_line", pause_reason="paused", wait_reason="waiting")
-class PromptQueue(NamedTuple):
+class PromptQueue(Record):
     """The prompts queued for one agent, in delivery order."""
 
     prompts: tuple[QueuedPrompt, ...] = ()

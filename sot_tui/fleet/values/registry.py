@@ -1,14 +1,14 @@
 """The entries of the agent registry, and whether it could be read."""
 
 from enum import Enum
-from typing import NamedTuple
 
 from sot_tui.base.json_values import json_keys
+from sot_tui.base.records import Record
 from sot_tui.fleet.values.states import State
 
 
 @json_keys(turn_started_by="by", is_done="done", is_malformed="malformed")
-class RegistryEntry(NamedTuple):
+class RegistryEntry(Record):
     """The displayed fields of one registry entry, which is one part of an `AgentView`. All strings are untrusted."""
 
     handle: str
@@ -51,7 +51,7 @@ class RegistryReadStatus(Enum):
 
 
 @json_keys(status="reading", error="why")
-class RegistryReadResult(NamedTuple):
+class RegistryReadResult(Record):
     """Whether the registry could be read, and its protocol version."""
 
     status: RegistryReadStatus = RegistryReadStatus.NOT_YET

@@ -1,9 +1,9 @@
 """The state of the registry lock, as inspections have found it."""
 
 from enum import Enum
-from typing import NamedTuple
 
 from sot_tui.base.json_values import json_keys
+from sot_tui.base.records import Record
 
 STUCK_LOCK_SECS = 2.0
 """A registry lock held for longer than this is reported to the user."""
@@ -22,7 +22,7 @@ class RegistryLockPhase(Enum):
 
 
 @json_keys(inspection_count="looks", inspected_at="looked_at")
-class RegistryLockState(NamedTuple):
+class RegistryLockState(Record):
     """The registry lock as last inspected. Inspecting neither takes the lock nor writes anything."""
 
     phase: RegistryLockPhase = RegistryLockPhase.UNKNOWN
@@ -75,13 +75,13 @@ def update_lock_state_from_inspection(
     if current.phase is RegistryLockPhase.FREE:
         return current
     if (current.phase, current.record) != (previous.phase, previous.record):
-        return current._replace(inspection_count=1, first_mono=mono)
+        return current.replace(inspection_count=1, first_mono=mono)
     # The file's age depends on the file server's clock, while the observed time uses our own.
     age = max(current.age_s, mono - previous.first_mono)
-    return current._replace(inspection_count=previous.inspection_count + 1, first_mono=previous.first_mono, age_s=age)
+    return current.replace(inspection_count=previous.inspection_count + 1, first_mono=previous.first_mono, age_s=age)
 
 
-class RegistryLockRemoval(NamedTuple):
+class RegistryLockRemoval(Record):
     """Records that the registry lock of a dead process was removed, and by whom."""
 
     record: str

@@ -1,8 +1,7 @@
 """The permission requests and questions that wait for the user, and the channels that answer them."""
 
-from typing import NamedTuple
-
 from sot_tui.base.json_values import json_keys
+from sot_tui.base.records import Record
 
 HOOK = "hook"
 SERVER = "server"
@@ -17,7 +16,7 @@ NON_BLOCKING = frozenset({MAIL, PROMPT})
 
 
 @json_keys(channel="door", is_multi_select="several", free_text_meaning="words")
-class PendingAgentRequest(NamedTuple):
+class PendingAgentRequest(Record):
     """A permission request or question that awaits the user's answer. All strings except the id are untrusted."""
 
     id: str

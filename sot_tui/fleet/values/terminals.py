@@ -1,10 +1,9 @@
 """What is known of a terminal and of the program in it."""
 
-from typing import NamedTuple
-
 from sot_tui.agents.report import NO_REPORT, StatusReport
 from sot_tui.agents.sessions.session import Session
 from sot_tui.base.json_values import json_keys, none_as_zero
+from sot_tui.base.records import Record
 
 
 @json_keys(
@@ -19,7 +18,7 @@ from sot_tui.base.json_values import json_keys, none_as_zero
     screen_report="screen",
 )
 @none_as_zero("since", "interrupted_at", "started_at")
-class RowSnapshot(NamedTuple):
+class RowSnapshot(Record):
     """A snapshot of one row (a terminal managed by the local daemon), for display."""
 
     id: str
@@ -97,7 +96,7 @@ class RowSnapshot(NamedTuple):
         return self.started_at is not None and self.started_at > moment
 
 
-class FormatWarning(NamedTuple):
+class FormatWarning(Record):
     """Tells the user that we do not understand an agent's screen or log, with its version and the tested one."""
 
     text: str

@@ -22,9 +22,9 @@ import os
 import re
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
-from typing import NamedTuple
 
 from sot_tui.base.errors import UnreadableError
+from sot_tui.base.records import Record
 from sot_tui.git import worktrees
 from sot_tui.git.branches import kept_reflog, landed, refs, stacked
 from sot_tui.git.branches.dropped import DroppedCommitFinder
@@ -38,7 +38,7 @@ _LONG_LIVED = re.compile(
 """Branches that stay a base after they are merged, even if they have a worktree."""
 
 
-class BaseBranch(NamedTuple):
+class BaseBranch(Record):
     """The branch that a worktree's work is to be merged into. Its name and ref are empty if there is none."""
 
     name: str = ""
@@ -126,7 +126,7 @@ class BaseBranchFinder:
             return base
         origin = origin or worktrees.WorktreeOrigin(base.name, "")
         dropped = self._list_dropped_commits(branch, head, origin, (base.name, target), git_folder)
-        return base._replace(dropped=tuple(dict.fromkeys(dropped)))
+        return base.replace(dropped=tuple(dict.fromkeys(dropped)))
 
     def list_consulted_tips(self) -> frozenset[str]:
         """Return the commits at which the answers so far have seen the branches and their remote copies."""
@@ -187,7 +187,7 @@ class BaseBranchFinder:
         cycle.
         """
         if origin and origin.builds_on:
-            usual = self._find_base_recursively(branch, head, origin._replace(builds_on=""), above)
+            usual = self._find_base_recursively(branch, head, origin.replace(builds_on=""), above)
             return usual if origin.builds_on in above else self._prefer_merged_in_branch(origin.builds_on, head, usual)
         if origin and origin.base:
             candidates = [origin.base, *origin.fallbacks]
@@ -202,7 +202,7 @@ class BaseBranchFinder:
             if base.name == branch or base.name in above:
                 return BaseBranch()
             if base.local_or_remote_ref:
-                return self._choose_base_skipping_merged_parent(base, head, above | {branch})._replace(deleted=deleted)
+                return self._choose_base_skipping_merged_parent(base, head, above | {branch}).replace(deleted=deleted)
             deleted = deleted or name
         name = self._find_closest_branch(branch, "" if deleted else head)
         return BaseBranch(name, refs.HEADS + name if name else "", deleted)

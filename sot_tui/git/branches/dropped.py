@@ -16,8 +16,8 @@ that it came from the parent. In doubt it is the branch's work, and shows in its
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import pairwise
-from typing import NamedTuple
 
+from sot_tui.base.records import Record
 from sot_tui.git.branches import landed, refs, stacked
 lazy from sot_tui.git.branches.kept_reflog import TakenCommit
 lazy from sot_tui.git.timed_process import GitReader
@@ -33,7 +33,7 @@ _REWRITES = re.compile(r"commit \(amend\)|(?:rebase|pull)[^:]* \(finish\)")
 """The reflog actions that replace commits with new forms of them."""
 
 
-class _Commit(NamedTuple):
+class _Commit(Record):
     parents: tuple[str, ...]
     identity: str
     """As in `ReflogEntry`."""
@@ -42,7 +42,7 @@ class _Commit(NamedTuple):
     """In a range `LEFT...RIGHT`, only LEFT has it."""
 
 
-class _Past(NamedTuple):
+class _Past(Record):
     """What a parent has had."""
 
     tips: set[str]
@@ -175,7 +175,7 @@ class DroppedCommitFinder:
 
     def _select_commits_taken_from(self, parent: str, unmerged: Mapping[str, _Commit]) -> set[str]:
         """Return the commits that the branch began at, has merged in, or was rebased or fast-forwarded onto."""
-        first_parents = {commit: facts._replace(parents=facts.parents[:1]) for commit, facts in unmerged.items()}
+        first_parents = {commit: facts.replace(parents=facts.parents[:1]) for commit, facts in unmerged.items()}
         taken = unmerged.keys() - _walk(first_parents, [self._head])
         taken |= _walk(unmerged, [self._start])
         names_parent = re.compile(rf"(?:merge|reset|pull|branch)\b.*[ /]{re.escape(parent)}(?:: Fast-forward|$)")

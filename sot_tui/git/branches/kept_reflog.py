@@ -11,9 +11,9 @@ Neither keeps a commit from being pruned.
 import os
 import re
 from contextlib import suppress
-from typing import NamedTuple
 
 from sot_tui.base.disk import Disk
+from sot_tui.base.records import Record
 from sot_tui.git.branches import refs
 lazy from sot_tui.git.timed_process import GitReader
 
@@ -23,7 +23,7 @@ _TAKING_ACTION = re.compile(r"(?:rebase|pull)[^:]* \(start\): |(?:merge|pull)\b[
 _LINE = re.compile(r"(?m)^\w+ (\w+) [^\t\n]*\t(.*)$")
 
 
-class TakenCommit(NamedTuple):
+class TakenCommit(Record):
     """A commit that a worktree was rebased onto, fast-forwarded to or reset to."""
 
     commit: str

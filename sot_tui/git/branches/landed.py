@@ -23,9 +23,9 @@ By ancestry, `main` lacks B, C and D. But S makes the same changes as B and C to
 import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
-from typing import NamedTuple
 
 from sot_tui.base.errors import UnreadableError
+from sot_tui.base.records import Record
 from sot_tui.git.branches import patches, refs, stacked
 from sot_tui.git.conflicts.changelog import is_changelog
 lazy from sot_tui.git.timed_process import GitReader
@@ -49,7 +49,7 @@ _REVERT_PATTERN = r"This reverts commit ([0-9a-f]{7,})"
 """Matches the sentence that `git revert` puts in its commit message."""
 
 
-class BranchComparison(NamedTuple):
+class BranchComparison(Record):
     """The result of comparing a branch with the branch that it is to be merged into (its target)."""
 
     unmerged: tuple[str, ...]
@@ -81,7 +81,7 @@ class BranchComparison(NamedTuple):
         return not self.unmerged and not self.reverted
 
 
-class _SquashedOrRebasedTip(NamedTuple):
+class _SquashedOrRebasedTip(Record):
     """Evidence that a branch's commits up to `tip` were squashed or rebased onto its target branch."""
 
     tip: str
@@ -130,7 +130,7 @@ def compare_commit_with_target_branch(
     squashed = [commit for commit in unmerged if commit in replaced]
     reverted = _find_reverted_commits_of_branch(reader, branch, comparison.fork, heads)
     if records is None:
-        return comparison._replace(reverted=reverted)
+        return comparison.replace(reverted=reverted)
     recorded = _find_recorded_commits(reader, heads, comparison, records.landings, branch)
     squashed += recorded
     if tip not in squashed:
@@ -145,7 +145,7 @@ def compare_commit_with_target_branch(
     if branch != target and target_snapshots:
         newest_snapshot = target_snapshots[-1]
         comparison = _leave_out_commits(reader, comparison, tip, heads, [*squashed, newest_snapshot])
-        comparison = comparison._replace(stacked_on=newest_snapshot)
+        comparison = comparison.replace(stacked_on=newest_snapshot)
 
     # Commits that the parent has dropped are not the branch's work either.
     inherited = [commit for commit in comparison.unmerged if commit in dropped]
@@ -162,7 +162,7 @@ def compare_commit_with_target_branch(
     left_out = [commit for commit in unmerged if commit not in comparison.unmerged]
     began_on_landed_work = _began_on_landed_work(reader, branch, left_out, {*records.landings, *replaced})
     has_foreign_commit = any(commit in foreign_snapshots or commit in dropped for commit in left_out)
-    return comparison._replace(
+    return comparison.replace(
         squashed=tuple(dict.fromkeys(squashed)),
         reverted=reverted,
         has_borrowed=began_on_landed_work or has_foreign_commit,
@@ -246,7 +246,7 @@ def _leave_out_commits(
     fork = bases[0]
     if len(bases) > 1:
         fork = next((base for base in bases if refs.is_ancestor(reader, base, heads[0])), fork)
-    return comparison._replace(unmerged=_list_commit_ids_in_range(reader, tip, [*heads, *held]), fork=fork)
+    return comparison.replace(unmerged=_list_commit_ids_in_range(reader, tip, [*heads, *held]), fork=fork)
 
 
 # -- reverts -----------------------------------------------------------------------------------------------------------

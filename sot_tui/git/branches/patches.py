@@ -18,8 +18,8 @@ import re
 from collections import Counter
 from collections.abc import Collection, Sequence
 from functools import partial
-from typing import NamedTuple
 
+from sot_tui.base.records import Record
 lazy from sot_tui.git.timed_process import GitReader
 
 _MAX_PATHSPECS = 1000
@@ -28,7 +28,7 @@ _MAX_PATHSPECS = 1000
 _EDITED_LINES = re.compile(rb"(?m)(?:^ (.*)\n|^)((?:-.*\n(?:\\.*\n)?)*)((?:\+.*\n(?:\\.*\n)?)*)(?<=\n)(?= (.*)|)")
 
 
-class PatchChange(NamedTuple):
+class PatchChange(Record):
     """One change in a patch: adjacent lines that were replaced, or a new file mode, name or binary content."""
 
     removed: bytes

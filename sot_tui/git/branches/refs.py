@@ -4,6 +4,7 @@ import re
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from sot_tui.base.records import Record
 lazy from sot_tui.git.timed_process import GitReader
 
 HEADS = "refs/heads/"
@@ -20,7 +21,7 @@ _RENAME = re.compile(r"Branch: renamed refs/heads/(\S+) to refs/heads/(\S+)")
 """The reflog entry of a rename: `Branch: renamed refs/heads/old to refs/heads/new`."""
 
 
-class BranchRefs(NamedTuple):
+class BranchRefs(Record):
     """A local branch and its remote-tracking branches, as last fetched."""
 
     name: str
@@ -49,7 +50,7 @@ class _ListedRef(NamedTuple):
     folder: str = ""
 
 
-class ReflogEntry(NamedTuple):
+class ReflogEntry(Record):
     """One entry of a git reflog."""
 
     commit: str

@@ -7,6 +7,7 @@ from itertools import pairwise
 from typing import NamedTuple
 
 from sot_tui.base.disk import Disk
+from sot_tui.base.records import Record
 from sot_tui.git.branches import refs
 from sot_tui.git.branches.ref_storage import has_ref_files
 from sot_tui.git.timed_process import GitReader
@@ -17,7 +18,7 @@ _RESET_LINE = rf"(?m)^(\w+) (?!\1)\w+ [^\t\n]*> (\d+) [-+]\d+\t(?:{_ACTIONS})".e
 _MAX_REFLOG_BYTES = 1 << 26
 
 
-class Reset(NamedTuple):
+class Reset(Record):
     old: str
     """The commit that the branch was moved back from."""
     at: int

@@ -16,9 +16,9 @@ points at M. From then on, D is all that `wt/ui` has left to merge.
 
 import os
 from collections.abc import Collection, Mapping, Sequence
-from typing import NamedTuple
 
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
 from sot_tui.git import git, worktrees
 from sot_tui.git.branches import refs
@@ -30,7 +30,7 @@ LANDED_REFS = "refs/sot-tui/landed"
 """`COMMIT` below it points at the result of the merge that stands in for that commit."""
 
 
-class StackRecords(NamedTuple):
+class StackRecords(Record):
     """The refs above, as read. `landings` maps a commit to the merge result that stands in for it."""
 
     owners: dict[str, str]

@@ -4,9 +4,8 @@ The fetch is limited in time, never prompts, and moves only the base's remote-tr
 fetched state is used.
 """
 
-from typing import NamedTuple
-
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.records import Record
 from sot_tui.git import git
 from sot_tui.git.branches import refs
 from sot_tui.git.timed_process import GitReader
@@ -22,7 +21,7 @@ class NoBaseError(RefusedError):
     """The branch to start from does not exist."""
 
 
-class BranchStartPoint(NamedTuple):
+class BranchStartPoint(Record):
     """Where a new branch starts, and the local branch that it will be merged into."""
 
     commit: str

@@ -27,7 +27,7 @@ def try_base(context: MergeContext, folder: str, base: str | None = None, *, is_
     name = start.name if base else work_tree.branch
     # A base that is a commit or only a remote branch is checked out under the name of the user's branch.
     branch = start.base if start.base and not start.missing_base_ref else work_tree.branch
-    work_tree = work_tree._replace(base=branch, branch=branch, head=start.commit)
+    work_tree = work_tree.replace(base=branch, branch=branch, head=start.commit)
     if marks.is_branch_marked(git.find_repository(folder), branch):  # that work never gets the user's rights
         return _try_commit(context, work_tree, name, is_confined=True)
     result = _try_commit(context, work_tree, name, is_confined=is_confined)
@@ -39,7 +39,7 @@ def try_base(context: MergeContext, folder: str, base: str | None = None, *, is_
     message = f"{name} passes only outside the sandbox"
     if cause := " ".join(pick_failure_line(result.output).split()):
         message += f": {sanitize_line(cause, _CAUSE_CHARS)}"
-    return result._replace(message=message, needs_users_rights=True)
+    return result.replace(message=message, needs_users_rights=True)
 
 
 def _try_commit(context: MergeContext, work_tree: checkout.Checkout, name: str, *, is_confined: bool) -> BaseResult:
@@ -48,7 +48,7 @@ def _try_commit(context: MergeContext, work_tree: checkout.Checkout, name: str, 
         try:
             with locking.lock_repository(context, work_tree.common, gives_way=True):
                 plan = planning.plan_merge_of_committed_work(work_tree, (), work_tree.head)
-                return _check(context, plan._replace(is_sandboxed=is_confined), name)
+                return _check(context, plan.replace(is_sandboxed=is_confined), name)
         except MergeStoppedError as stopped:
             context.raise_if_cancelled()
             if stopped.result.failure is not MergeFailureReason.CANCELLED:

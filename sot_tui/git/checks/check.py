@@ -1,10 +1,10 @@
 """The result of a project's check on an agent's work, shared by the code that runs it and the display code."""
 
 from enum import Enum
-from typing import NamedTuple
 
 from sot_tui.agents.sessions.turn_mark import TurnMark
 from sot_tui.base.json_values import json_keys, none_as_zero
+from sot_tui.base.records import Record
 
 MAX_TRIES = 10
 FOLDER_GONE = "Its folder is gone"
@@ -42,7 +42,7 @@ class CheckStep(Enum):
     """It has passed, and the base's version of the changed tests is run."""
 
 
-class Hunk(NamedTuple):
+class Hunk(Record):
     """Adjacent changed lines, as slices of the old and the new file."""
 
     path: str
@@ -61,7 +61,7 @@ class Hunk(NamedTuple):
         return range(self.old_start + 1, self.old_end + 1) if self.only_removes else range(self.start + 1, self.end + 1)
 
 
-class UntestedSearch(NamedTuple):
+class UntestedSearch(Record):
     """The search for changes that can be undone without any test noticing."""
 
     is_running: bool = True
@@ -73,7 +73,7 @@ class UntestedSearch(NamedTuple):
     secs: float = 0.0
 
 
-class BaseTestResult(NamedTuple):
+class BaseTestResult(Record):
     """What the base's tests, with the base's settings, say about the new code."""
 
     failure: str = ""
@@ -83,7 +83,7 @@ class BaseTestResult(NamedTuple):
     total: int = 0
 
 
-class PassEvidence(NamedTuple):
+class PassEvidence(Record):
     """What is known about a pass beyond its exit code. All text is untrusted."""
 
     first_failure: str = ""
@@ -104,7 +104,7 @@ class PassEvidence(NamedTuple):
 
 @json_keys(began_at="began", has_question="asks")
 @none_as_zero("began_at")
-class TurnEnd(NamedTuple):
+class TurnEnd(Record):
     """How the checked turn ended. All text is untrusted."""
 
     began_at: float | None = None
@@ -117,7 +117,7 @@ class TurnEnd(NamedTuple):
     """Identifies the last prompt, as in `Session.prompted_at`."""
 
 
-class WorkDoubts(NamedTuple):
+class WorkDoubts(Record):
     """What is known beside the check's result."""
 
     is_untouched: bool = False
@@ -143,7 +143,7 @@ class WorkDoubts(NamedTuple):
     turn_ended_at="finished_at",
 )
 @none_as_zero("updated_at", "turn_ended_at")
-class WorkCheck(NamedTuple):
+class WorkCheck(Record):
     """The check of one agent's work. All text is untrusted."""
 
     state: CheckState = CheckState.AFTER_TURN
@@ -214,8 +214,8 @@ class WorkCheck(NamedTuple):
 
     def without_result(self, state: CheckState) -> WorkCheck:
         """Return a copy in another state, without the last result but with the tries, the turn and the branch."""
-        cleared = self._replace(summary="", commit="", changed_tests=(), conflicts=None, is_merged=False)
-        return cleared._replace(state=state, evidence=PassEvidence(), doubts=WorkDoubts(), has_base_moved=False)
+        cleared = self.replace(summary="", commit="", changed_tests=(), conflicts=None, is_merged=False)
+        return cleared.replace(state=state, evidence=PassEvidence(), doubts=WorkDoubts(), has_base_moved=False)
 
     @property
     def has_doubtful_tests(self) -> bool:

@@ -58,7 +58,7 @@ def read_inputs_again(inputs: CheckInputs) -> CheckInputs:
         facts += (operation,)
     files = uncommitted.read_uncommitted_files(inputs.top).fingerprint
     head, _related_refs, *commands = facts
-    return inputs._replace(
+    return inputs.replace(
         commits_and_commands=short_hash(repr(facts)),
         own_commit_and_commands=short_hash(repr((head, commands))),
         files=files,

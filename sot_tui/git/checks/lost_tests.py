@@ -6,8 +6,8 @@ A test that was edited, renamed or moved is not lost, and neither is a new one t
 import os
 import re
 from collections import Counter
-from typing import NamedTuple
 
+from sot_tui.base.records import Record
 from sot_tui.git import git
 from sot_tui.git.checks.changed_tests import MAX_NAMES, is_runner_setting, is_test_path
 
@@ -32,7 +32,7 @@ _EXCLUSION = re.compile(r"collect_ignore|ignore_collect|--deselect|--ignore[= -]
 """A runner setting that leaves tests out, such as `--deselect` or `testPathIgnorePatterns`."""
 
 
-class _Hunk(NamedTuple):
+class _Hunk(Record):
     path: str
     removed: list[str]
     added: list[str]

@@ -41,11 +41,11 @@ class TurnCheck:
         self._caller = context
         self._folder = folder
         self._earlier = earlier
-        self._context = context._replace(
+        self._context = context.replace(
             on_output=self._add_output, on_stage=self._note_stage, is_cancelled=self._must_stop, time_limit=time_limit
         )
         self._check = WorkCheck()
-        self._details = earlier._replace(inputs=CheckInputs(), command="", work_tree="")
+        self._details = earlier.replace(inputs=CheckInputs(), command="", work_tree="")
         self._output = b""
         self._is_on_base = False
         self._is_repeat = False
@@ -73,18 +73,19 @@ class TurnCheck:
                 plan = self._plan_work()
                 if keep_result and plan and self._is_repeat:
                     return self._report_earlier_result(plan)
-                self._check = self._check._replace(doubts=self._find_doubts(plan, task_period))
+                self._check = self._check.replace(doubts=self._find_doubts(plan, task_period))
                 if plan is None:
-                    self._check = self._check._replace(is_merged=self._is_merged())
+                    self._check = self._check.replace(is_merged=self._is_merged())
                     return self._report(CheckState.NO_CHANGES, "It has no changes to merge")
                 if not reuse_pass:
                     passed_trees.forget_pass(plan, plan.result.tree)
-                check, details = self._check_plan(plan)
+                report = self._check_plan(plan)
+                check, details = report.check, report.details
                 is_wanted = details.has_passed and (find_untested or plan.settings.finds_untested)
                 if not (is_wanted and reuse_pass and details.evidence.search):
-                    details = details._replace(evidence=details.evidence._replace(search=None), pending=())
+                    details = details.replace(evidence=details.evidence.replace(search=None), pending=())
                     details = untested.begin_search(plan, details) if is_wanted else details
-                return CheckReport(check._replace(evidence=details.evidence) if details.has_passed else check, details)
+                return CheckReport(check.replace(evidence=details.evidence) if details.has_passed else check, details)
         except (SotError, OSError) as error:
             state = CheckState.CHECKING if self._caller.is_cancelled() else CheckState.NOT_RUN
             return self._report(state, describe_error(error) if os.path.lexists(self._folder) else FOLDER_GONE)
@@ -95,15 +96,15 @@ class TurnCheck:
         top = work_tree.top
         commit = work_tree.head
         occupants = self._context.list_occupants()
-        self._details = self._details._replace(inputs=inputs.read_inputs(work_tree))
+        self._details = self._details.replace(inputs=inputs.read_inputs(work_tree))
         self._check = WorkCheck(
             branch=work_tree.branch, base=work_tree.base, commit=commit, repository=work_tree.common
         )
         doubts = WorkDoubts(stray_work=list_stray_work(work_tree))
         operation = work_tree.read_operation()
         if operation and not self._details.inputs.is_main_checkout:
-            doubts = doubts._replace(unfinished_merge=f"{operation} is under way")
-        self._check = self._check._replace(doubts=doubts)
+            doubts = doubts.replace(unfinished_merge=f"{operation} is under way")
+        self._check = self._check.replace(doubts=doubts)
         is_in_place = self._details.inputs.is_main_checkout and not work_tree.base
         if is_in_place and not uncommitted.read_uncommitted_files(top).names:
             return None
@@ -113,31 +114,31 @@ class TurnCheck:
         tree = uncommitted.write_tree(top, names) if names else committed
         if tree != committed:
             commit = stacked.create_snapshot(top, commit, tree)
-            plan = planning.plan_merge_of_committed_work(plan.work_tree._replace(head=commit), occupants)
-        self._check = self._check._replace(commit=commit, conflicts=plan.result.conflicts[:MAX_LISTED_PATHS])
+            plan = planning.plan_merge_of_committed_work(plan.work_tree.replace(head=commit), occupants)
+        self._check = self._check.replace(commit=commit, conflicts=plan.result.conflicts[:MAX_LISTED_PATHS])
         earlier = self._earlier
         # After a failed set-up, that is the command that the result shows.
         self._is_repeat = tree == earlier.work_tree and earlier.command in {plan.settings.check, plan.settings.setup}
         evidence = earlier.evidence if self._is_repeat else PassEvidence()
-        self._details = self._details._replace(work_tree=tree, command=plan.settings.check, evidence=evidence)
+        self._details = self._details.replace(work_tree=tree, command=plan.settings.check, evidence=evidence)
         conflicts = plan.result.conflicts
         if conflicts:
             self._conflict = f"{wording.describe_conflict(plan, conflicts)}, so it was checked alone"
-            asked = plan._replace(uncommitted_files=names)
+            asked = plan.replace(uncommitted_files=names)
             self._conflict_prompt = prompts.build_resolve_conflicts_prompt(asked, conflicts, plan.default_method)
         if conflicts or plan.result.lock_files:  # a conflict is no failure, and must not hide one
-            commits = plan.commits._replace(start=plan.commits.fork, behind=0)
-            return plan._replace(commits=commits, result=TrialMergeResult(tree))
+            commits = plan.commits.replace(start=plan.commits.fork, behind=0)
+            return plan.replace(commits=commits, result=TrialMergeResult(tree))
         return plan if plan.changes else None
 
     def _report_earlier_result(self, plan: MergePlan) -> CheckReport:
         """Return a report that keeps the earlier result, with the conflicts as they are on the present base."""
         earlier = self._earlier
-        details = earlier._replace(inputs=self._details.inputs)
+        details = earlier.replace(inputs=self._details.inputs)
         if earlier.has_passed:  # all that its message and prompt can be about is a conflict
-            details = details._replace(message=self._conflict, fix_prompt=self._conflict_prompt)
+            details = details.replace(message=self._conflict, fix_prompt=self._conflict_prompt)
         is_current = earlier.has_passed and not self._conflict and passed_trees.has_passed(plan, plan.result.tree)
-        return CheckReport(self._check._replace(has_base_moved=not is_current), details)
+        return CheckReport(self._check.replace(has_base_moved=not is_current), details)
 
     def _is_merged(self) -> bool:
         if not self._check.base or self._check.doubts.is_untouched:
@@ -152,15 +153,15 @@ class TurnCheck:
         if task_period and not self._details.inputs.is_main_checkout:
             strays = list_main_checkout_changes(self._details.inputs.top, check.repository, *task_period)
             is_new = landed.has_commit_made_on_branch(GitReader(self._folder), check.branch) is False
-            doubts = doubts._replace(is_untouched=plan is None and is_new, main_checkout_changes=strays)
+            doubts = doubts.replace(is_untouched=plan is None and is_new, main_checkout_changes=strays)
         if plan is None:
             return doubts
         if plan.defects.files_with_markers:
             names = join_names_with_limit(plan.defects.files_with_markers, 3)
-            doubts = doubts._replace(unfinished_merge=f"conflict markers in {names}")
+            doubts = doubts.replace(unfinished_merge=f"conflict markers in {names}")
         if plan.settings.check:
             weakened = find_weakened_files(plan.source.path, plan.settings.check, plan.commits.start, plan.result.tree)
-            doubts = doubts._replace(weakened_files=weakened)
+            doubts = doubts.replace(weakened_files=weakened)
         lost = find_lost_tests(plan.source.path, plan.commits.start, plan.result.tree)
         # A test that the agent added, saw fail and then deleted does not show against the base.
         if not lost and earlier.failed_tree and earlier.failed_base == plan.commits.start:
@@ -168,8 +169,8 @@ class TurnCheck:
                 lost = find_lost_tests(plan.source.path, earlier.failed_tree, plan.result.tree)
         if not lost and earlier.work_tree == self._details.work_tree:
             lost = earlier.lost_tests
-        self._details = self._details._replace(lost_tests=lost)
-        return doubts._replace(lost_tests=lost)
+        self._details = self._details.replace(lost_tests=lost)
+        return doubts.replace(lost_tests=lost)
 
     def _check_plan(self, plan: MergePlan) -> CheckReport:
         """Run the check on the plan's result, unless that has passed before. Raises RefusedError if it may not run.
@@ -180,7 +181,7 @@ class TurnCheck:
         tree = plan.result.tree
         base = plan.commits.start
         if not plan.settings.check:
-            self._check = self._check._replace(project_has_no_check=True)
+            self._check = self._check.replace(project_has_no_check=True)
             raise RefusedError(f"The project has no check; {HOW_TO_ANSWER}")
         name = inputs.find_unapproved_command(plan.common, plan.settings)
         if name:
@@ -197,22 +198,22 @@ class TurnCheck:
             except MergeStoppedError as stopped:
                 return self._report_failure(plan, stopped.result)
             if new_evidence.has_no_tests:
-                self._check = self._check._replace(project_has_no_check=True, evidence=new_evidence)
+                self._check = self._check.replace(project_has_no_check=True, evidence=new_evidence)
                 return self._report(CheckState.NOT_RUN, NO_TESTS)
             # A race in the same work has not gone away because it did not show this time.
             first_failure = new_evidence.first_failure or evidence.first_failure
-            evidence = new_evidence._replace(
+            evidence = new_evidence.replace(
                 first_failure=first_failure, base_tests=evidence.base_tests, search=evidence.search
             )
         changed = find_changed_tests(top, plan.settings.check, base, tree)
         if changed and not evidence.base_tests:
             self._context.begin_stage(MergeStage.BASE_TESTS)
-            evidence = evidence._replace(base_tests=run_base_tests(self._context, plan))
+            evidence = evidence.replace(base_tests=run_base_tests(self._context, plan))
         if not is_known:
             passed_trees.record_pass(plan, tree)
         changed = tuple(sorted({*changed, *self._check.doubts.weakened_files})[:MAX_NAMES])
-        self._check = self._check._replace(changed_tests=changed)
-        self._details = self._details._replace(changed_tests=changed, evidence=evidence, failed_tree="", failed_base="")
+        self._check = self._check.replace(changed_tests=changed)
+        self._details = self._details.replace(changed_tests=changed, evidence=evidence, failed_tree="", failed_base="")
         return self._report(CheckState.PASSED, "The same files passed before" if is_known else "")
 
     def _report_failure(self, plan: MergePlan, result: MergeResult) -> CheckReport:
@@ -225,7 +226,7 @@ class TurnCheck:
         if result.failure is MergeFailureReason.PROJECT:
             state = CheckState.BASE_FAILS if self._is_on_base else CheckState.NOT_RUN
         if not self._details.failed_tree:
-            self._details = self._details._replace(failed_tree=plan.result.tree, failed_base=plan.commits.start)
+            self._details = self._details.replace(failed_tree=plan.result.tree, failed_base=plan.commits.start)
         if state is not CheckState.FAILED:
             return self._report(state, message)
         command = plan.settings.setup if result.failure is MergeFailureReason.SETUP else plan.settings.check
@@ -238,8 +239,8 @@ class TurnCheck:
             message = ". ".join(filter(None, (message, self._conflict)))
             prompt = "\n\n".join(filter(None, (self._conflict_prompt, prompt)))
         return CheckReport(
-            self._check._replace(state=state, summary=summary),
-            self._details._replace(
+            self._check.replace(state=state, summary=summary),
+            self._details.replace(
                 message=message, fix_prompt=prompt, output=self._read_output(), has_passed=state is CheckState.PASSED
             ),
         )
@@ -254,7 +255,7 @@ class TurnCheck:
     def _note_stage(self, stage: MergeStage) -> None:
         if stage in self._commands:  # the result shows one command, so it keeps only that one's output
             self._output = b""
-            self._details = self._details._replace(command=self._commands[stage])
+            self._details = self._details.replace(command=self._commands[stage])
         if stage is MergeStage.BASE:
             self._is_on_base = True
         self._caller.on_stage(stage)

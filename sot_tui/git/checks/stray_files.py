@@ -8,12 +8,12 @@ import json
 import os
 import time
 from contextlib import suppress
-from typing import NamedTuple
 
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import SotError
 from sot_tui.base.json_file import JsonFile
 from sot_tui.base.json_values import decode_stored, encode_value
+from sot_tui.base.records import Record
 from sot_tui.git import git
 from sot_tui.git.checks.changed_tests import MAX_NAMES
 from sot_tui.git.merges.uncommitted import read_uncommitted_files
@@ -23,7 +23,7 @@ _SLACK_SECS = 1.0
 """Some sources give a turn's times in whole seconds."""
 
 
-class _Sighting(NamedTuple):
+class _Sighting(Record):
     """The main checkout, as a task's start or last check has found it."""
 
     files: dict[str, str]

@@ -55,7 +55,7 @@ def begin_search(plan: MergePlan, details: CheckDetails) -> CheckDetails:
     pending: list[tuple[Hunk, ...]] = []
     if changes:
         pending = [changes] if has_passed else [(), changes]
-    return details._replace(fork=base).with_search(UntestedSearch(), pending)
+    return details.replace(fork=base).with_search(UntestedSearch(), pending)
 
 
 def _list_source_hunks(top: str, base: str, tree: str, check_files: CheckFiles) -> tuple[Hunk, ...]:
@@ -116,14 +116,14 @@ def advance_search(context: MergeContext, details: CheckDetails) -> CheckDetails
             run_secs = search.secs / search.runs if search.runs else duration
             has_time = run_secs * sum(map(len, details.pending)) < left
             group, *pending = _split_into_hunks(details.pending) if has_time else details.pending
-            with Workbench(locking.give_way_to_merges(context._replace(time_limit=limit), common)) as bench:
+            with Workbench(locking.give_way_to_merges(context.replace(time_limit=limit), common)) as bench:
                 outcome = bench.run_tests(plan, _undo_hunks(plan.source.path, details, group))
     except MergeStoppedError as stopped:
         is_cancelled = stopped.result.failure is MergeFailureReason.CANCELLED
         return details if is_cancelled else details.stop_search(stopped.message)
     except (SotError, OSError) as error:
         return details.stop_search(describe_error(error))
-    search = search._replace(runs=search.runs + 1, secs=search.secs + clock.monotonic() - began)
+    search = search.replace(runs=search.runs + 1, secs=search.secs + clock.monotonic() - began)
     is_late = search.secs >= context.time_limit
     # A group whose undoing was noticed is split by file, or goes to the back as single hunks. One that went unnoticed
     # is tried next, hunk by hunk. Only a single unnoticed hunk is marked.
@@ -137,7 +137,7 @@ def advance_search(context: MergeContext, details: CheckDetails) -> CheckDetails
     elif len(group) > 1:
         pending = [*_split_into_hunks([group]), *pending]
     elif not outcome.failure:
-        search = search._replace(changes=tuple(sorted((*search.changes, *group))))
+        search = search.replace(changes=tuple(sorted((*search.changes, *group))))
     details = details.with_search(search, pending)
     if pending and len(search.changes) >= MAX_CHANGES:
         return details.stop_search("there are too many")

@@ -1,9 +1,9 @@
 """What a check's worker is given and returns."""
 
 from collections.abc import Sequence
-from typing import NamedTuple
 
 from sot_tui.base.json_values import json_keys
+from sot_tui.base.records import Record
 from sot_tui.git.checks.check import CheckState, Hunk, PassEvidence, UntestedSearch, WorkCheck
 
 FRESH_SECS = 3600.0
@@ -11,7 +11,7 @@ FRESH_SECS = 3600.0
 _MAX_UNREACHED = 20
 
 
-class CheckInputs(NamedTuple):
+class CheckInputs(Record):
     """A fingerprint of everything that a check's result depends on, to tell later whether any of it has changed.
 
     `top` is the checkout's top folder, and `common` is the repository's shared git folder.
@@ -30,7 +30,7 @@ class CheckInputs(NamedTuple):
     """Like `commits_and_commands`, but without the base."""
 
 
-class CheckDetails(NamedTuple):
+class CheckDetails(Record):
     """The parts of a result that dashboards do not need in the fleet. All text is untrusted."""
 
     inputs: CheckInputs = CheckInputs()
@@ -54,17 +54,17 @@ class CheckDetails(NamedTuple):
 
     def with_search(self, search: UntestedSearch, pending: Sequence[tuple[Hunk, ...]]) -> CheckDetails:
         """Return a copy with the progress of the search for untested changes, which runs while hunks are pending."""
-        evidence = self.evidence._replace(search=search._replace(is_running=bool(pending)))
-        return self._replace(evidence=evidence, pending=tuple(pending))
+        evidence = self.evidence.replace(search=search.replace(is_running=bool(pending)))
+        return self.replace(evidence=evidence, pending=tuple(pending))
 
     def stop_search(self, reason: str) -> CheckDetails:
         """Return a copy in which the search has ended early, and names the files that it did not reach."""
         files = sorted({hunk.path for group in self.pending for hunk in group})[:_MAX_UNREACHED]
         search = self.evidence.search or UntestedSearch()
-        return self.with_search(search._replace(unreached=tuple(files), reason=reason), ())
+        return self.with_search(search.replace(unreached=tuple(files), reason=reason), ())
 
 
-class CheckReport(NamedTuple):
+class CheckReport(Record):
     """A worker's answer: the check as the list shows it, and its details."""
 
     check: WorkCheck
@@ -77,7 +77,7 @@ class CheckReport(NamedTuple):
 
 
 @json_keys(message="sentence")
-class BaseResult(NamedTuple):
+class BaseResult(Record):
     has_passed: bool
     message: str
     output: tuple[str, ...] = ()

@@ -1,14 +1,15 @@
 """Describes what a confined command may do, in terms that hold on each system."""
 
 import os
-from typing import NamedTuple
+
+from sot_tui.base.records import Record
 
 CANNOT_CONFINE = "A sandboxed task's set-up and check cannot be confined here"
 START_ATTEMPTS = 3
 """The confinement does not start if a file or socket that it is to hide has vanished since it was listed."""
 
 
-class GitFolder(NamedTuple):
+class GitFolder(Record):
     """A git folder whose real files a command cannot change."""
 
     path: str
@@ -16,7 +17,7 @@ class GitFolder(NamedTuple):
     """The names in it that a command may change in a throwaway copy, where the system can give it one."""
 
 
-class Access(NamedTuple):
+class Access(Record):
     """A command can read all that is not hidden, and write nowhere else than here. All paths are real."""
 
     writable: tuple[str, ...]

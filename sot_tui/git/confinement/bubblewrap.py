@@ -11,12 +11,12 @@ import stat
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from glob import escape, glob
-from typing import NamedTuple
 
 from sot_tui.agents import catalog
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.process_backends import procfs
+from sot_tui.base.records import Record
 lazy from sot_tui.git.confinement.access import Access, GitFolder
 
 TEMPORARY_FOLDER = "/tmp"  # noqa: S108  (the command gets its own)
@@ -26,7 +26,7 @@ _SYSTEM_LINKS = ("/etc/resolv.conf", "/run/current-system", "/run/opengl-driver"
 """With systemd-resolved and on NixOS, programs need what these lead to in /run."""
 
 
-class _Mount(NamedTuple):
+class _Mount(Record):
     option: str
     target: str
     source: str | None = None

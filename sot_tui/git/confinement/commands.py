@@ -70,7 +70,7 @@ class Confinement(CommandRights):
         command = ("/bin/sh", "-c", _RECORD_START, "sh", "/usr/bin/env", *loader_settings, *argv)
         for _ in range(START_ATTEMPTS):
             side_folders.delete_path(self._staging)
-            access = self._describe_access(environ)._replace(has_network=has_network)
+            access = self._describe_access(environ).replace(has_network=has_network)
             code = runner((*self._system.build_prefix(access, environ), *command), outer)
             if code <= 0 or os.path.lexists(f"{access.temporary}/.started"):
                 return code

@@ -1,7 +1,8 @@
 """Splits a changelog in Markdown, reStructuredText or plain text into its headings and whole entries."""
 
 import re
-from typing import NamedTuple
+
+from sot_tui.base.records import Record
 
 FILE_NAMES = r"change[-_ ]?log|changes|history|news|release[-_ ]?notes|releases|whatsnew"
 _BULLET = re.compile(r"\s*(?:[-*+•]|\d+[.)])\s")
@@ -23,7 +24,7 @@ Section = tuple[str, ...]
 """The headings above a block, from the outermost, each in lower case and without punctuation."""
 
 
-class Block(NamedTuple):
+class Block(Record):
     """A heading, a link's definition, or an entry with all its paragraphs, code and nested lists."""
 
     section: Section
@@ -81,7 +82,7 @@ def parse_blocks(text: str) -> list[Block]:
             index += length
         else:
             if entry and (fence or not _begins_entry(line, entry)):
-                blocks[-1] = entry._replace(text=entry.text + gap + line)
+                blocks[-1] = entry.replace(text=entry.text + gap + line)
             else:
                 blocks.append(Block(tuple(headings.values()), line, is_heading=False, gap=gap))
             fence = _follow_fence(fence, line)

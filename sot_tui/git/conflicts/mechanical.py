@@ -5,9 +5,9 @@ A file for which `.gitattributes` names a merge driver, or forbids merging, stay
 
 import os
 from collections.abc import Sequence
-from typing import NamedTuple
 
 from sot_tui.base.errors import UnreadableError
+from sot_tui.base.records import Record
 from sot_tui.git import git, tree_edits
 from sot_tui.git.conflicts import changelog
 from sot_tui.git.working_copy import toolchains
@@ -16,7 +16,7 @@ lazy from sot_tui.git.timed_process import GitReader
 PLAIN_FILE = "100644 blob "
 
 
-class LockConflict(NamedTuple):
+class LockConflict(Record):
     """A lock file that conflicts, and that its package manager can generate again."""
 
     path: str
@@ -26,7 +26,7 @@ class LockConflict(NamedTuple):
     """The blobs of the common ancestor, the target and the branch."""
 
 
-class MergedTree(NamedTuple):
+class MergedTree(Record):
     """The result of merging a branch into its target, in memory."""
 
     tree: str

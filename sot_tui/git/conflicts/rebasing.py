@@ -4,15 +4,14 @@ A landing copies the branch's own commits, unless dropped ones lie between those
 and a merge into it keeps its files.
 """
 
-from typing import NamedTuple
-
+from sot_tui.base.records import Record
 from sot_tui.git.branches import landed
 from sot_tui.git.merges import commits, dry_run, prompts, wording
 from sot_tui.git.timed_process import GitReader
 lazy from sot_tui.git.checkout import Checkout
 
 
-class NeededRebase(NamedTuple):
+class NeededRebase(Record):
     advice: str
     """The cause and what to do, for the user."""
     prompt: str

@@ -5,9 +5,9 @@ they all merged only the target, the first to land would undo the resolutions of
 """
 
 from collections.abc import Mapping, Sequence
-from typing import NamedTuple
 
 from sot_tui.base.errors import UnreadableError
+from sot_tui.base.records import Record
 from sot_tui.git import git
 from sot_tui.git.branches import base_branch
 from sot_tui.git.conflicts.changelog import is_changelog
@@ -16,7 +16,7 @@ from sot_tui.git.reviews.objects import ReviewDiffReader
 lazy from sot_tui.git.changes import GitSnapshot
 
 
-class StayingTask(NamedTuple):
+class StayingTask(Record):
     """A task that did not land, with what `chain_tasks` needs to put it in order. `files` are those that it changes."""
 
     branch: str
@@ -72,7 +72,7 @@ def chain_tasks(tasks: Sequence[StayingTask], changed_on_target: frozenset[str])
     return order
 
 
-class ReturningTask(NamedTuple):
+class ReturningTask(Record):
     """A task that goes back to its agent, with the prompt that its landing left for it, if any."""
 
     folder: str
@@ -122,7 +122,7 @@ def prepare_round(
             has_changelog = any(is_changelog(file.path) for file in snapshot.files or ())
             prompt = prompts.build_follow_prompt(branch, method, task.problem, has_changelog=has_changelog)
             if origin and branch != snapshot.base:
-                base_branch.write_worktree_origin(snapshot.work_tree.git_folder, origin._replace(builds_on=branch))
+                base_branch.write_worktree_origin(snapshot.work_tree.git_folder, origin.replace(builds_on=branch))
         steps[position] = prompt, after
     return steps
 

@@ -98,7 +98,7 @@ class _Chain:
             # It is read again, since a move of the task below changes which of its commits are its own.
             result = self._move(checkouts.find_checkout(task.top), bases) if position >= staying else None
             if isinstance(result, Remedy):
-                return result._replace(moved=tuple(moved))
+                return result.replace(moved=tuple(moved))
             if result:
                 moved.append(result)
             bases.insert(0, task.branch)

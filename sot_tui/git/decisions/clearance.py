@@ -1,10 +1,11 @@
 """The answer of `guard.py`, as a plan carries it. No I/O."""
 
 from collections.abc import Iterable
-from typing import NamedTuple
+
+from sot_tui.base.records import Record
 
 
-class Clearance(NamedTuple):
+class Clearance(Record):
     """What the user's decisions say about one checkout. Each text is a reason why it may not land."""
 
     is_accepted: bool = False

@@ -1,12 +1,11 @@
 """The user's acceptance or rejection of a task. Its phase and its landing both read this record."""
 
-from typing import NamedTuple
-
 from sot_tui.agents.sessions.turn_mark import TurnMark
 from sot_tui.base.json_values import json_keys
+from sot_tui.base.records import Record
 
 
-class DecidedWork(NamedTuple):
+class DecidedWork(Record):
     """What a decision is about in git's terms, so that a landing can obey it without an engine."""
 
     repository: str
@@ -25,7 +24,7 @@ class DecidedWork(NamedTuple):
 
 
 @json_keys(accepted_version="accepted", rejected_version="rejected", decided_at="at")
-class Decision(NamedTuple):
+class Decision(Record):
     """The user's acceptance or rejection of one version of a task's work, which is a `GitStatus.work_version`."""
 
     accepted_version: str = ""

@@ -6,9 +6,9 @@ uncommitted. The old state, with those files, is saved under a ref before anythi
 
 import os
 from collections.abc import Sequence
-from typing import NamedTuple
 
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.records import Record
 from sot_tui.git import git, remove_worktree, worktrees
 from sot_tui.git.branches import base_branch, landed, refs, stacked
 from sot_tui.git.confinement import marks
@@ -21,7 +21,7 @@ lazy from sot_tui.git.decisions.rejected import RejectedWorkFinder
 MOVED_REFS = "refs/sot-tui/moved"
 
 
-class MoveConflict(NamedTuple):
+class MoveConflict(Record):
     """A move that needs the agent. The branch's own commits are those that `boundary` lacks."""
 
     files: tuple[str, ...]
@@ -29,7 +29,7 @@ class MoveConflict(NamedTuple):
     boundary: str
 
 
-class MovedTask(NamedTuple):
+class MovedTask(Record):
     """A task whose own change is now on `base`. The versions are those of its files before and after."""
 
     folder: str

@@ -1,9 +1,9 @@
 """Takes the next step for a task that cannot land: moves it off rejected work, or writes its agent's prompt."""
 
 import os
-from typing import NamedTuple
 
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.records import Record
 from sot_tui.git import checkout as checkouts
 from sot_tui.git.branches import base_branch, refs
 from sot_tui.git.checkout import Checkout
@@ -17,7 +17,7 @@ from sot_tui.git.timed_process import GitReader
 lazy from sot_tui.git.merges.context import MergeContext
 
 
-class Remedy(NamedTuple):
+class Remedy(Record):
     """What was done about a task's obstacle, and what is left for an agent to do."""
 
     moved: tuple[MovedTask, ...] = ()
@@ -56,7 +56,7 @@ def _ask_to_return_to_branch(checkout: Checkout) -> Remedy | None:
 def _ask_to_resolve(checkout: Checkout) -> Remedy:
     names = uncommitted.read_uncommitted_files(checkout.top).names
     work = dry_run.commit_tree(checkout.top, uncommitted.write_tree(checkout.top, names), checkout.head)
-    plan = planning.plan_merge_of_committed_work(checkout._replace(head=work), ())._replace(uncommitted_files=names)
+    plan = planning.plan_merge_of_committed_work(checkout.replace(head=work), ()).replace(uncommitted_files=names)
     if plan.result.conflicts:
         prompt = prompts.build_resolve_conflicts_prompt(plan, plan.result.conflicts, plan.default_method)
     elif any(plan.defects):
@@ -79,13 +79,13 @@ def _move_chain(context: MergeContext, last: Checkout) -> Remedy:
         _refuse_if_not_movable(context, checkout)
         remedy = _ask_to_return_to_branch(checkout)
         if remedy:
-            return remedy._replace(moved=tuple(moved))
+            return remedy.replace(moved=tuple(moved))
         move = FollowerMove(checkout, finder, finder.remaining_bases)
         result = move.run()
         if isinstance(result, MoveConflict):
             # The old base counts for as long as the branch has its work, so an agent that fails changes nothing.
             old_base = "" if checkout.base == move.new_origin.base else checkout.base
-            waiting = move.new_origin._replace(builds_on=old_base, dropped=checkout.dropped)
+            waiting = move.new_origin.replace(builds_on=old_base, dropped=checkout.dropped)
             base_branch.write_worktree_origin(checkout.git_folder, waiting)
             prompt = prompts.build_move_prompt(checkout.branch, result.onto, result.boundary, result.files)
             return Remedy(tuple(moved), prompt, checkout.top)

@@ -3,9 +3,9 @@
 import os
 from collections.abc import Iterable, Mapping
 from contextlib import closing
-from typing import NamedTuple
 
 from sot_tui.base.errors import SotError
+from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line, short_hash
 from sot_tui.git.branches import base_branch, landed, refs, stacked
 from sot_tui.git.decisions.decisions import DecidedWork, Decision
@@ -45,7 +45,7 @@ def identify_checkout(git_folder: str, former_path: str | None = None) -> str:
     return short_hash(ascii((former_path or os.path.realpath(git_folder), created)))
 
 
-class CheckoutIdentity(NamedTuple):
+class CheckoutIdentity(Record):
     """The two values by which a stored decision names a checkout."""
 
     checkout: str
@@ -97,10 +97,10 @@ def describe_work(snapshot: GitSnapshot, *, is_rejected: bool) -> DecidedWork:
         branch=sanitize_line(checkout.branch or base_branch.find_branch_under_operation(checkout.git_folder)),
     )
     if is_task_branch(checkout, work.branch):
-        work = work._replace(worktree=ensure_folder_id(checkout.git_folder))
+        work = work.replace(worktree=ensure_folder_id(checkout.git_folder))
     if not is_rejected:
-        return work._replace(tree=snapshot.tree, fork=snapshot.fork)
-    return work._replace(commits=_list_own_commits(checkout, work.branch))
+        return work.replace(tree=snapshot.tree, fork=snapshot.fork)
+    return work.replace(commits=_list_own_commits(checkout, work.branch))
 
 
 def is_acceptance_used_up(environ: Mapping[str, str], decision: Decision, snapshot: GitSnapshot) -> bool:

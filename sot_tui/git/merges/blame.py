@@ -168,10 +168,10 @@ class LandingChecks:
             return error.result
         partner = self._find_partner(others, culprit)
         if partner is None:
-            return error.result._replace(message=f"{error.message}. The tasks before it pass without it")
+            return error.result.replace(message=f"{error.message}. The tasks before it pass without it")
         pair = f"{culprit.plan.source.branch} and {partner.plan.source.branch}"
         message = f"{error.message}. {pair} fail together, and each passes without the other"
-        return error.result._replace(message=message)
+        return error.result.replace(message=message)
 
     def _find_partner(self, others: list[BuiltTask], culprit: BuiltTask) -> BuiltTask | None:
         """Return the first of `others` with which the culprit fails. None if it fails alone, or that is unknown."""

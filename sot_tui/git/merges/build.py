@@ -5,8 +5,8 @@ conflicted. Where sot-tui resolves a file itself, as with a changelog, the build
 """
 
 from collections.abc import Sequence
-from typing import NamedTuple
 
+from sot_tui.base.records import Record
 from sot_tui.git import git
 from sot_tui.git.conflicts.replay import ReplayFault
 from sot_tui.git.merges import dry_run, hooks, inspection, messages, prompts, wording
@@ -16,7 +16,7 @@ from sot_tui.git.merges.vetting import hook_runner
 lazy from sot_tui.git.merges.scratch import ScratchWorktree
 
 
-class BuiltMergeCommit(NamedTuple):
+class BuiltMergeCommit(Record):
     """The commit that a merge has built. It is in the user's repository, but on no branch."""
 
     commit: str

@@ -3,11 +3,11 @@
 import os
 import re
 from functools import cached_property
-from typing import NamedTuple
 lazy import shutil
 
 from sot_tui.base.clock import format_age
 from sot_tui.base.config import load_config
+from sot_tui.base.records import Record
 from sot_tui.base.text import short_hash
 from sot_tui.git import git, project
 from sot_tui.git.checks import totals
@@ -28,7 +28,7 @@ _SETUP = MergeFailureReason.SETUP
 _CHECK = MergeFailureReason.CHECK
 
 
-class StepOutcome(NamedTuple):
+class StepOutcome(Record):
     """How one run of the set-up or the check ended."""
 
     step: MergeFailureReason
@@ -117,11 +117,11 @@ class ScratchCommands:
         evidence = PassEvidence(warning=warning, skipped=count_skipped_tests(first.lines))
         if last.has_no_tests:
             self._raise_if_tests_have_vanished(last, base or start)
-            return evidence._replace(has_no_tests=True)
+            return evidence.replace(has_no_tests=True)
         if last.failure:
             raise self._explain_failure(first, base)
         if first.failure:
-            return evidence._replace(first_failure=pick_failure_line(first.lines) or f"It {first.failure}")
+            return evidence.replace(first_failure=pick_failure_line(first.lines) or f"It {first.failure}")
         return evidence
 
     def _raise_if_tests_have_vanished(self, outcome: StepOutcome, base: tuple[str, str] | None) -> None:
@@ -132,7 +132,7 @@ class ScratchCommands:
         on_base = self._run_afresh(MergeStage.BASE, commit, _CHECK)
         if on_base.step is _CHECK and totals.has_tests(on_base.lines):
             failure = f"ran no tests, although {name} has some"
-            raise self._explain_failure(outcome._replace(failure=failure, code=0), None)
+            raise self._explain_failure(outcome.replace(failure=failure, code=0), None)
         if outcome.failure and not on_base.failure:
             raise self._explain_failure(outcome, None)
 
@@ -202,7 +202,7 @@ class ScratchCommands:
         if outcome.failure:
             return outcome
         names = sorted(set(git.read_nul_separated_output(top, *diff, extra_env=index)) - set(before))
-        return outcome._replace(failure=f"rewrote the tracked {join_names_with_limit(names, 3)}") if names else outcome
+        return outcome.replace(failure=f"rewrote the tracked {join_names_with_limit(names, 3)}") if names else outcome
 
     def _run_command(self, step: MergeFailureReason, command: str) -> StepOutcome:
         """Run a shell command within the time limit, unless it would install into another checkout's environment."""
@@ -274,7 +274,7 @@ class ScratchCommands:
                 subject += f" {outcome.failure}, so it"
             prompt = prompts.build_failed_command_prompt(plan, subject, outcome.output)
         error = MergeStoppedError(step, message + ran_without, prompt, outcome.output)
-        error.result = error.result._replace(ran_without_files=bool(left_out))
+        error.result = error.result.replace(ran_without_files=bool(left_out))
         return error
 
     def _fails_on_base(self, step: MergeFailureReason, commit: str) -> bool:

@@ -55,7 +55,7 @@ def find_reason_to_keep_worktree(
         return "it is the project's main folder"
     state = removal.read_state(home, repo, tree, target, as_merged=True)
     if committed and state.changes:
-        state = state._replace(changes=state.changes._replace(changed=0, untracked=0))
+        state = state.replace(changes=state.changes._replace(changed=0, untracked=0))
     return removal.find_reason_to_keep(repo, state, _state_terms(target, consent, ending))
 
 

@@ -2,8 +2,8 @@
 
 import re
 from collections.abc import Collection
-from typing import NamedTuple
 
+from sot_tui.base.records import Record
 from sot_tui.git import git
 from sot_tui.git.branches import landed, refs
 from sot_tui.git.merges import dry_run
@@ -11,7 +11,7 @@ from sot_tui.git.timed_process import GitReader
 lazy from sot_tui.git.checkout import Checkout
 
 
-class OwnCommit(NamedTuple):
+class OwnCommit(Record):
     id: str
     subject: str
     is_merge: bool
@@ -20,7 +20,7 @@ class OwnCommit(NamedTuple):
     """For a dropped commit: it was amended or rebased, so the target has another with its time and subject."""
 
 
-class CommitsToMerge(NamedTuple):
+class CommitsToMerge(Record):
     """The commits of a branch that a merge would add, and how the branch relates to its target."""
 
     start: str
@@ -133,7 +133,7 @@ def read_dropped_commits(work_tree: Checkout, ids: Collection[str], target: str)
     identities = refs.read_identities(reader, "--no-walk", *ids)
     on_target = set(refs.read_identities(reader, target, "--not", *ids).values())
     return tuple(
-        commit._replace(has_new_form=identities.get(commit.id) in on_target)
+        commit.replace(has_new_form=identities.get(commit.id) in on_target)
         for commit in read_commits(work_tree.top, ids)
     )
 

@@ -5,6 +5,7 @@ from enum import Enum
 from typing import NamedTuple
 
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.records import Record
 from sot_tui.git import project
 lazy from sot_tui.agents.occupant import AgentOrShellInFolder
 lazy from sot_tui.comm.home import CommHome
@@ -52,7 +53,7 @@ class MergeFailureReason(Enum):
     ERROR = "error"
 
 
-class MergeResult(NamedTuple):
+class MergeResult(Record):
     """The result of a merge, with a message for the user."""
 
     ok: bool
@@ -87,7 +88,7 @@ class MergeStoppedError(RefusedError):
         )
 
 
-class MergeContext(NamedTuple):
+class MergeContext(Record):
     """What a merge needs from its caller (the engine or the CLI): the messaging folder and callbacks.
 
     The callbacks may raise SotError.

@@ -3,10 +3,10 @@
 import os
 import re
 from collections.abc import Sequence
-from typing import NamedTuple
 lazy from tempfile import TemporaryDirectory
 
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.records import Record
 from sot_tui.git import git, tree_edits
 from sot_tui.git.conflicts import changelog, mechanical
 from sot_tui.git.conflicts.mechanical import LockConflict, MergedTree
@@ -19,7 +19,7 @@ _BORDER = b"\0\n"
 """A line that stands for the start or the end of a file."""
 
 
-class TrialMergeResult(NamedTuple):
+class TrialMergeResult(Record):
     """The result of a trial merge: the merged tree, or an empty `tree` and the conflicting files."""
 
     tree: str
@@ -85,7 +85,8 @@ def _combine_bases(reader: GitReader, bases: Sequence[str], onto: str) -> str:
     """
     base, *others = bases
     for other in others:
-        tree, conflicts, *_ = merge_as_git_does(reader.folder, base, other)
+        by_git = merge_as_git_does(reader.folder, base, other)
+        tree, conflicts = by_git.tree, by_git.conflicts
         merged, target, *sides = (_list_entries(reader, item, conflicts) for item in (tree, onto, base, other))
         files = {}
         for path in conflicts:

@@ -8,9 +8,9 @@ import os
 import re
 import shlex
 from collections.abc import Iterable, Mapping, Sequence
-from typing import NamedTuple
 
 from sot_tui.base.disk import Disk
+from sot_tui.base.records import Record
 from sot_tui.git import git, project
 
 PRE_COMMIT = "pre-commit"
@@ -29,7 +29,7 @@ _CONFIGURED_HOOK = re.compile(r"hook\.(.+)\.event")
 """Captures the hook's name in a git config key such as `hook.lint.event`."""
 
 
-class GitHook(NamedTuple):
+class GitHook(Record):
     """An executable file in the hooks folder, or a command from git's config (since git 2.54)."""
 
     name: str

@@ -5,6 +5,7 @@ import re
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from sot_tui.base.records import Record
 from sot_tui.git import git
 from sot_tui.git.merges.vetting.private_files import PrivateFile, WrittenFile, find_private_files
 
@@ -15,7 +16,7 @@ _ANY_MARKER = "^(<{7,}|>{7,})([[:space:]]|$)"
 """`=======` is left out, because it also underlines headings."""
 
 
-class ChangedPath(NamedTuple):
+class ChangedPath(Record):
     """One path that differs between two trees."""
 
     name: str

@@ -8,9 +8,9 @@ built and tried again without it. The target moves to exactly the commit that pa
 import os
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
-from typing import NamedTuple
 
 from sot_tui.base.errors import SotError, describe_error
+from sot_tui.base.records import Record
 from sot_tui.git import git
 from sot_tui.git.branches import landed, stacked
 from sot_tui.git.checks.check import NO_TESTS
@@ -31,7 +31,7 @@ from sot_tui.git.worktrees import join_names_with_limit
 _STOPS_ALL = frozenset({MergeFailureReason.CANCELLED, MergeFailureReason.PROJECT})
 
 
-class MergeTask(NamedTuple):
+class MergeTask(Record):
     """One branch to land: the plan that the user was shown, and the options that they chose."""
 
     plan: MergePlan
@@ -85,7 +85,7 @@ def _run_for_each_target(
 ) -> list[MergeResult]:
     """Call `run` once for each repository and target, and return the results in the order of `tasks`."""
     groups: dict[tuple[bool, str, str], list[int]] = {}
-    for position, (plan, _, _) in enumerate(tasks):
+    for position, plan in enumerate(task.plan for task in tasks):
         groups.setdefault((plan.is_in_place, plan.common, plan.target), []).append(position)
     results: dict[int, MergeResult] = {}
     for key in sorted(groups, key=lambda key: not key[0]):  # others may be stacked on the main checkout's files
@@ -145,7 +145,7 @@ class _Landing:
         self._squashed_for_hook: set[int] = set()
         self._is_rehearsal = False
         self._runs_commands = True
-        self._bench = Workbench(context._replace(on_stage=self._report_stage), list(self._heads))
+        self._bench = Workbench(context.replace(on_stage=self._report_stage), list(self._heads))
         self._checks = LandingChecks(context, self._bench, is_alone=len(tasks) == 1)
         self._hooks = LandingHooks(self._bench, self._checks)
 
@@ -162,7 +162,7 @@ class _Landing:
                     results = self._offer(chain, old) or self._move_and_clean_up(chain, old)
                     if self._checks.has_found_no_tests(chain):
                         last = results[chain[-1].position]
-                        results[chain[-1].position] = last._replace(message=f"{last.message}. {NO_TESTS}")
+                        results[chain[-1].position] = last.replace(message=f"{last.message}. {NO_TESTS}")
         except (SotError, OSError) as error:
             self._fail_the_rest(error)
         for position, failure in self._failures.items():
@@ -179,7 +179,7 @@ class _Landing:
                 old, chain = self._build_until_current(1)
                 if chain and not self._first.for_request:
                     moving.inspect_target(self._context, chain, old)
-                    success = success._replace(commit=chain[-1].built.commit)
+                    success = success.replace(commit=chain[-1].built.commit)
         except (SotError, OSError) as error:
             self._fail_the_rest(error)
         return [self._failures.get(position, success) for position in range(len(self._tasks))]
@@ -211,13 +211,13 @@ class _Landing:
         self._forget_returns(chain)
         results = {task.position: self._announce(task, old, new) for task in chain}
         to_clean_up = [] if self._first.is_in_place else chain
-        for position, plan, options, *_ in to_clean_up:
-            removal = steps.clean_up_after_merge(self._context, plan, options, new)
-            message = ". ".join(filter(None, (results[position].message, removal)))
-            results[position] = results[position]._replace(message=message)
+        for task in to_clean_up:
+            removal = steps.clean_up_after_merge(self._context, task.plan, task.options, new)
+            message = ". ".join(filter(None, (results[task.position].message, removal)))
+            results[task.position] = results[task.position].replace(message=message)
         if unpushed := self._describe_unpushed_commits(old, new):
             last = results[chain[-1].position]
-            results[chain[-1].position] = last._replace(message=f"{last.message}. {unpushed}")
+            results[chain[-1].position] = last.replace(message=f"{last.message}. {unpushed}")
         return results
 
     def _record_outcomes(self, chain: list[BuiltTask], old: str) -> None:
@@ -417,7 +417,8 @@ class _Landing:
     def _build(self, position: int, chain: list[BuiltTask], onto: str) -> BuiltTask:
         """Plan a task again for the commit `onto`, commit its files if asked to, and build its merge."""
         context = self._context
-        shown, options, commit_count = self._tasks[position]
+        task = self._tasks[position]
+        shown, options, commit_count = task.plan, task.options, task.commit_count
         replaced = {commit for task in chain for commit in task.replaced}
         plan = steps.update_plan(context, shown, onto, replaced, repair=not self._is_rehearsal)
         if len(plan.commit_subjects) > commit_count:
@@ -430,16 +431,16 @@ class _Landing:
             plan = self._commit_files(position, plan, replaced)
             _raise_if_blocked(plan, options, chain)
         if not self._runs_commands:
-            options = options._replace(check=False)
-            result = plan.result._replace(lock_files=())
-            plan = plan._replace(hooks=(), result=result) if plan.settings.setup else plan
+            options = options.replace(check=False)
+            result = plan.result.replace(lock_files=())
+            plan = plan.replace(hooks=(), result=result) if plan.settings.setup else plan
         if self._is_rehearsal and any(task.plan.is_sandboxed for task in self._tasks):
-            plan = plan._replace(hooks=())  # only a landing that the user has confirmed gives that work their rights
+            plan = plan.replace(hooks=())  # only a landing that the user has confirmed gives that work their rights
         if self._has_refused_commit(plan, options):
-            plan = plan._replace(commits=plan.commits._replace(has_private_history=True))
+            plan = plan.replace(commits=plan.commits.replace(has_private_history=True))
             self._squashed_for_hook.add(position)
             if options.method == plans.REBASE:  # its plan has not shown the task's subject
-                options = options._replace(subject="")
+                options = options.replace(subject="")
         built = BuiltMergeCommit(plan.onto, "", ())
         if plan.commit_subjects or plan.is_in_place:
             with _naming_opponents(plan, chain):
@@ -462,7 +463,7 @@ class _Landing:
 
     def _commit_files(self, position: int, plan: MergePlan, replaced: set[str]) -> MergePlan:
         """Commit a task's uncommitted files, and return its new plan. A rehearsal's commit is on no branch."""
-        _, options, commit_count = self._tasks[position]
+        options, commit_count = self._tasks[position].options, self._tasks[position].commit_count
         if self._is_rehearsal:
             tip = uncommitted.create_preview_commit(plan.source, plan.uncommitted_files, options.commit_message)
             return steps.replan_with_commit(self._context, plan, tip, replaced)

@@ -68,7 +68,7 @@ def is_merge_waiting(common: str) -> bool:
 
 def give_way_to_merges(context: MergeContext, common: str) -> MergeContext:
     """Return a context that is also cancelled when a merge waits for the lock."""
-    return context._replace(is_cancelled=lambda: context.is_cancelled() or is_merge_waiting(common))
+    return context.replace(is_cancelled=lambda: context.is_cancelled() or is_merge_waiting(common))
 
 
 def wait_for_running_fast_forward(context: MergeContext, folder: str) -> None:

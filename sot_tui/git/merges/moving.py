@@ -9,10 +9,10 @@ so the check sees none of the files that are left out. Those keep their edits an
 import os
 from collections.abc import Sequence
 from contextlib import suppress
-from typing import NamedTuple
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.errors import SotError
+from sot_tui.base.records import Record
 from sot_tui.git import git, project, worktrees
 from sot_tui.git.branches import base_branch, landed, stacked
 from sot_tui.git.merges import (
@@ -30,7 +30,7 @@ from sot_tui.git.merges.plan import MergeOptions, MergePlan
 lazy from sot_tui.git.merges.build import BuiltMergeCommit
 
 
-class BuiltTask(NamedTuple):
+class BuiltTask(Record):
     """One task's merge, built on that of the task before it."""
 
     position: int
@@ -102,7 +102,7 @@ def record_merges(context: MergeContext, chain: Sequence[BuiltTask], old: str) -
         landing = [*idle, *moved]  # an undo goes by the last record, which must be the one that made the result
         start = moved[0].plan.commits.start
         new = chain[-1].built.commit
-        merges = [_build_record(context, repo, task, old, new)._replace(start=start) for task in landing]
+        merges = [_build_record(context, repo, task, old, new).replace(start=start) for task in landing]
         records.add_merge_records(context.home, plan.common, merges)
     stacked.record_landings(top, {commit: task.built.commit for task in chain for commit in task.replaced})
 
@@ -154,7 +154,7 @@ def predict_commit(plan: MergePlan) -> MergePlan:
     if any(defects):
         raise MergeStoppedError(MergeFailureReason.UNFIT, wording.describe_merge_result_defects(plan, defects))
     changes = tuple(inspection.list_changed_paths(top, plan.onto, tree))
-    return plan._replace(result=dry_run.TrialMergeResult(tree), changes=changes)
+    return plan.replace(result=dry_run.TrialMergeResult(tree), changes=changes)
 
 
 def land_commit(plan: MergePlan, built: BuiltMergeCommit) -> None:

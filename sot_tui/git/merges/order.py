@@ -2,9 +2,9 @@
 
 import os
 from collections.abc import Collection, Mapping, Sequence
-from typing import NamedTuple
 
 from sot_tui.base.errors import SotError, describe_error
+from sot_tui.base.records import Record
 from sot_tui.git import git, worktrees
 from sot_tui.git.branches import stacked
 from sot_tui.git.conflicts.changelog import is_changelog
@@ -26,7 +26,7 @@ def order_plans(plans: Sequence[MergePlan]) -> dict[int, MergePlan]:
             if owner is not None and owner not in {position, *followers}:  # the bases may form a cycle
                 base = add_after_base(owner, followers | {position})
                 # The base lands first, by its own clearance, so this task does not bring its work.
-                plan = plan._replace(clearance=plan.clearance._replace(predecessor=None))
+                plan = plan.replace(clearance=plan.clearance.replace(predecessor=None))
                 if plan.target == plan.own_base:
                     plan = _take_target_of(base, plan)
             ordered[position] = plan
@@ -39,8 +39,8 @@ def order_plans(plans: Sequence[MergePlan]) -> dict[int, MergePlan]:
 
 def _take_target_of(base: MergePlan, follower: MergePlan) -> MergePlan:
     if follower.if_committed:
-        follower = follower._replace(if_committed=_take_target_of(base, follower.if_committed))
-    return follower._replace(
+        follower = follower.replace(if_committed=_take_target_of(base, follower.if_committed))
+    return follower.replace(
         target=base.target, target_folder=base.target_folder, target_blocker=base.target_blocker, upstream=base.upstream
     )
 
@@ -75,7 +75,7 @@ def describe_missing_base(plan: MergePlan, task_folders: Collection[str] | None)
     return f"It follows {plan.target}, which is not in this landing"
 
 
-class _TriedMerge(NamedTuple):
+class _TriedMerge(Record):
     """One task's merge on top of the tasks before it. It is the same for every method."""
 
     plan: MergePlan
@@ -107,7 +107,7 @@ class LandingForecaster:
                 forecast = trial.add(key, plan, options_by_key[key])
             except (SotError, OSError) as error:
                 forecast = LandingForecast(untried=describe_error(error))
-            forecasts[key] = forecast._replace(upstream=wording.describe_upstream(plan))
+            forecasts[key] = forecast.replace(upstream=wording.describe_upstream(plan))
             if forecast.stays:
                 trial.staying[plan.source.branch] = key
         return {key: forecasts[key] for key in self._ordered}
@@ -152,7 +152,7 @@ class _Trial:
         if not result.tree:
             return LandingForecast(result.conflicts, tried.opponents)
         # Whether it is behind depends on the method of the earlier tasks.
-        judged = tried.plan._replace(commits=plan.get_version_to_land(options).commits)
+        judged = tried.plan.replace(commits=plan.get_version_to_land(options).commits)
         blocker = None if plan.is_in_place else wording.find_blocker_in_result(judged, options)
         if blocker:
             return LandingForecast(problem=blocker.message)
@@ -166,11 +166,11 @@ class _Trial:
     def _place_after_earlier_tasks(self, plan: MergePlan) -> MergePlan:
         """Return the plan as it stands once the earlier tasks have landed, apart from its result."""
         if plan.if_committed:
-            plan = plan._replace(if_committed=self._place_after_earlier_tasks(plan.if_committed))
+            plan = plan.replace(if_committed=self._place_after_earlier_tasks(plan.if_committed))
         if self._is_borrowing(plan):
-            plan = plan._replace(target_blocker="")
+            plan = plan.replace(target_blocker="")
         if self._tip and not self._has_earlier_tasks(plan):
-            plan = plan._replace(commits=plan.commits._replace(behind=plan.commits.behind + 1))
+            plan = plan.replace(commits=plan.commits.replace(behind=plan.commits.behind + 1))
         return plan
 
     def _is_borrowing(self, plan: MergePlan) -> bool:
@@ -196,7 +196,7 @@ class _Trial:
         earlier = (*plan.commits.earlier_tips, *plan.work_tree.dropped, *self._snapshots)
         result = dry_run.compute_trial_merge(plan.checkout, onto, head, earlier)
         if not result.tree:
-            return _TriedMerge(plan._replace(result=result), self._list_opponents(plan, head, result.conflicts))
+            return _TriedMerge(plan.replace(result=result), self._list_opponents(plan, head, result.conflicts))
         return _TriedMerge(
             self._inspect(plan, onto, result),
             commit=dry_run.commit_tree(top, result.tree, onto, head),
@@ -207,9 +207,9 @@ class _Trial:
         """Return the plan with its result on the commit `onto`, and with the obstacles that it meets there."""
         top = plan.source.path
         changes = tuple(inspection.list_changed_paths(top, onto, result.tree))
-        moved = plan._replace(result=result, changes=changes, commits=plan.commits._replace(start=onto))
+        moved = plan.replace(result=result, changes=changes, commits=plan.commits.replace(start=onto))
         if self._tip:
-            moved = moved._replace(replay_fault=planning.find_replay_fault(moved))
+            moved = moved.replace(replay_fault=planning.find_replay_fault(moved))
         has_same_paths = {change.name for change in changes} == {change.name for change in plan.changes}
         has_same_target = plan.target == plan.work_tree.base and not self._is_borrowing(plan)
         if plan.is_main_checkout and plan.target == plan.source.branch:  # no file is written
@@ -217,11 +217,11 @@ class _Trial:
         if has_same_paths and has_same_target:  # the plan has inspected just this
             return moved
         defects = inspection.find_merge_result_defects(top, self._checkout, onto, result.tree, changes)
-        moved = moved._replace(defects=defects)
+        moved = moved.replace(defects=defects)
         if plan.target_blocker or plan.for_request:
             return moved
         written = [change for change in changes if change.name not in self._committed_in_place]
-        return moved._replace(target_blocker=planning.find_obstacle_in_target(plan, written))
+        return moved.replace(target_blocker=planning.find_obstacle_in_target(plan, written))
 
     def _move_on(self, key: str, plan: MergePlan, options: MergeOptions, tried: _TriedMerge) -> None:
         head = tried.plan.source.head

@@ -2,9 +2,10 @@
 
 import os
 from collections.abc import Mapping
-from typing import NamedTuple
 
-from sot_tui.git import checkout, git, project
+from sot_tui.base.records import Record
+from sot_tui.git import git, project
+from sot_tui.git.checkout import Checkout
 from sot_tui.git.decisions.clearance import Clearance
 from sot_tui.git.earlier_changes import EarlierChanges
 from sot_tui.git.git import Repository
@@ -26,7 +27,7 @@ _FALSE_WORDS = frozenset({"false", "no", "off", "0"})
 """The values that git reads as false in a boolean setting."""
 
 
-class MergeOptions(NamedTuple):
+class MergeOptions(Record):
     """The options that the user chose for a merge."""
 
     method: str
@@ -48,7 +49,7 @@ class MergeOptions(NamedTuple):
     """The user has seen all of `commit_message`, so git must not tidy it, or drop its lines that begin with `#`."""
 
 
-class MergePlan(NamedTuple):
+class MergePlan(Record):
     """Everything that is known about a merge before it runs. Every string in it is untrusted."""
 
     repo: Repository
@@ -78,7 +79,7 @@ class MergePlan(NamedTuple):
     """Why the target cannot be merged into now and what to do about it, or ""."""
     interrupted: bool
     """Whether git was killed while it updated `target_folder`, so that its files must be restored first."""
-    work_tree: checkout.Checkout
+    work_tree: Checkout
     own_base: str = ""
     """The branch's base, even if `target` is another."""
     uncommitted_files: tuple[str, ...] = ()
@@ -205,7 +206,7 @@ class MergePlan(NamedTuple):
         if not (self.commits.own or self.uncommitted_files):  # it is only cleaned up
             return None
         if self.is_sent_again and not self.will_commit_uncommitted_files(options):
-            clearance = clearance._replace(late_change=None)  # no later file goes out
+            clearance = clearance.replace(late_change=None)  # no later file goes out
         return clearance.explain_refusal(commit.id for commit in self.commits.own)
 
     @property
@@ -288,4 +289,4 @@ def find_repository(folder: str) -> Repository:
     repo = git.find_repository(folder)
     if repo.main.bare or os.path.isdir(f"{repo.main.path}/.git"):
         return repo
-    return repo._replace(main=repo.main._replace(path=git.find_main_checkout(repo.main.path)))
+    return repo.replace(main=repo.main.replace(path=git.find_main_checkout(repo.main.path)))

@@ -69,11 +69,11 @@ def plan_merge(  # noqa: PLR0913  (all but the first four are optional keywords)
         if for_request and work_tree.base == work_tree.branch:
             raise RefusedError(f"It works on {work_tree.branch} itself, so it has no branch for a pull request")
         plan = _plan_with_upstream(work_tree, all_occupants, fetcher, for_request=for_request)
-        plan = plan._replace(own_base=source.base, consent=consent, stray_work=list_stray_work(source))
+        plan = plan.replace(own_base=source.base, consent=consent, stray_work=list_stray_work(source))
         plan = _add_pull_requests(home, plan, work_tree, for_request=for_request)
         present = targets.list_agents_and_shells_in_checkout(plan.source.path, all_occupants)
         files = _read_uncommitted_work(plan)
-        plan = plan._replace(
+        plan = plan.replace(
             uncommitted_files=files.names,
             uncommitted_fingerprint=files.fingerprint,
             uncommitted_verb=files.verb,
@@ -85,7 +85,7 @@ def plan_merge(  # noqa: PLR0913  (all but the first four are optional keywords)
             plan = _choose_files(plan, present, chosen, left_out)
         # This comes after the fingerprint, which then catches every later edit.
         only = plan.uncommitted_files if plan.is_in_place else None
-        plan = plan._replace(clearance=read_clearance(home.disk, source, target, only))
+        plan = plan.replace(clearance=read_clearance(home.disk, source, target, only))
         if not clean:
             return plan
         predict = partial(
@@ -93,7 +93,7 @@ def plan_merge(  # noqa: PLR0913  (all but the first four are optional keywords)
         )
         keep_reason = predict(committed=False)
         keep_reason_if_committed = predict(committed=True) if files.names else keep_reason
-        return plan._replace(keep_reason=keep_reason, keep_reason_if_committed=keep_reason_if_committed)
+        return plan.replace(keep_reason=keep_reason, keep_reason_if_committed=keep_reason_if_committed)
     except OSError as error:
         raise RefusedError(describe_error(error)) from error
 
@@ -105,14 +105,14 @@ def foresee_refusals(
 
     With `may_commit`, that includes the plan for the uncommitted files.
     """
-    plan = plan._replace(lacks_identity=_lacks_identity(plan), replay_fault=find_replay_fault(plan))
-    plan = plan._replace(restored_files=_list_restored_files(plan))
+    plan = plan.replace(lacks_identity=_lacks_identity(plan), replay_fault=find_replay_fault(plan))
+    plan = plan.replace(restored_files=_list_restored_files(plan))
     if not (may_commit and plan.uncommitted_files) or plan.working_agent:
         return plan
     try:
-        return plan._replace(if_committed=_plan_with_files_committed(plan, all_occupants))
+        return plan.replace(if_committed=_plan_with_files_committed(plan, all_occupants))
     except (SotError, OSError) as error:
-        return plan._replace(commit_trial_error=describe_error(error))
+        return plan.replace(commit_trial_error=describe_error(error))
 
 
 def _plan_with_files_committed(plan: MergePlan, all_occupants: Sequence[AgentOrShellInFolder]) -> MergePlan:
@@ -122,13 +122,13 @@ def _plan_with_files_committed(plan: MergePlan, all_occupants: Sequence[AgentOrS
     head = dry_run.commit_tree(top, uncommitted.write_tree(top, plan.uncommitted_files), plan.source.head)
     if plan.is_in_place:
         defects = inspection.find_merge_result_defects(top, top, plan.onto, head)
-        return plan._replace(source=plan.source._replace(head=head), defects=defects)
+        return plan.replace(source=plan.source.replace(head=head), defects=defects)
     onto = plan.upstream.commit if plan.upstream.is_newer else ""
-    work_tree = plan.work_tree._replace(head=head)
+    work_tree = plan.work_tree.replace(head=head)
     committed = plan_merge_of_committed_work(work_tree, all_occupants, onto, for_request=plan.for_request)
-    committed = committed._replace(restored_files=_list_restored_files(committed))
+    committed = committed.replace(restored_files=_list_restored_files(committed))
     # With the files' names, a prompt about this plan asks the agent to commit first.
-    return committed._replace(
+    return committed.replace(
         upstream=plan.upstream, uncommitted_files=plan.uncommitted_files, replay_fault=find_replay_fault(committed)
     )
 
@@ -184,12 +184,12 @@ def _plan_with_upstream(
         work_tree = checkout.update_dropped_commits(work_tree, upstream.commit)
     onto = upstream.commit if upstream.is_newer else ""
     plan = plan_merge_of_committed_work(work_tree, all_occupants, onto, for_request=for_request)
-    plan = plan._replace(upstream=upstream)
+    plan = plan.replace(upstream=upstream)
     # A local landing also brings the upstream's commits into the target's checkout, whose edits may be in their way.
     pulls_upstream = bool(onto) and not for_request
     has_obstacle = bool(plan.target_blocker) or plan.interrupted
     if pulls_upstream and not has_obstacle:
-        plan = plan._replace(target_blocker=_find_obstacle_to_pulling(plan, all_occupants))
+        plan = plan.replace(target_blocker=_find_obstacle_to_pulling(plan, all_occupants))
     return plan
 
 
@@ -199,13 +199,13 @@ def _add_pull_requests(
     """Return the plan with the branch's combined or own pull request, as last fetched."""
     tracker = PullRequestTracker(home)
     combined = tracker.cache.read().find_combined_request(work_tree.top)
-    plan = plan._replace(combined_request=combined)
+    plan = plan.replace(combined_request=combined)
     if combined and not for_request:
-        plan = plan._replace(open_pull_request=f"The pull request from {combined.branch}")
+        plan = plan.replace(open_pull_request=f"The pull request from {combined.branch}")
     status = tracker.find_cached_pull_request(work_tree)
     if status.pull and status.pull.is_open:
         description = describe_pull_request_status(status, home.clock.now(), detailed=True)
-        plan = plan._replace(open_pull_request=description)
+        plan = plan.replace(open_pull_request=description)
     return plan
 
 
@@ -240,7 +240,7 @@ def _choose_files(
     earlier = find_earlier_changes(top, names, started_at)
     wanted = set(names) - {*earlier.untouched, *left_out} if chosen is None else set(chosen)
     files = tuple(name for name in names if name in wanted)
-    return plan._replace(
+    return plan.replace(
         uncommitted_files=files,
         uncommitted_fingerprint=uncommitted.fingerprint_files(top, files),
         unchosen_files=tuple(name for name in names if name not in wanted),
@@ -337,7 +337,7 @@ def plan_merge_of_committed_work(
 
     repo = find_repository(top)
     listed = next((tree for tree in repo.linked if os.path.realpath(tree.path) == top), worktrees.Worktree(top))
-    source = listed._replace(branch=work_tree.branch, head=tip)
+    source = listed.replace(branch=work_tree.branch, head=tip)
     user_checkout = _find_user_checkout(repo, target, source)
     config_entries = project.read_git_config(user_checkout)
     settings = _read_project_settings(repo, user_checkout, config_entries)
@@ -348,10 +348,10 @@ def plan_merge_of_committed_work(
     if waits_for_target:
         # Plan as if the target had committed the snapshot. The merge itself is blocked below.
         onto = snapshot
-        commits = commits._replace(start=snapshot, behind=0, earlier_tips=())
+        commits = commits.replace(start=snapshot, behind=0, earlier_tips=())
     elif snapshot:
         # The target has committed another version of those files, so the snapshot counts as merged.
-        commits = commits._replace(earlier_tips=(*commits.earlier_tips, snapshot))
+        commits = commits.replace(earlier_tips=(*commits.earlier_tips, snapshot))
 
     result = dry_run.TrialMergeResult(onto)
     changes = []
@@ -377,7 +377,7 @@ def plan_merge_of_committed_work(
     awaited_branch = target if waits_for_target else _find_owner_of_uncommitted_snapshot(repo, commits)
     if awaited_branch:
         blocker = f"{work_tree.branch} is built on uncommitted work in {awaited_branch}. Merge or commit that first"
-        target_checkout = target_checkout._replace(blocker=blocker)
+        target_checkout = target_checkout.replace(blocker=blocker)
 
     config = dict(config_entries)
     return MergePlan(
@@ -391,7 +391,7 @@ def plan_merge_of_committed_work(
         settings=settings,
         hooks=hooks.find_hooks(user_checkout, work_tree.common, config, target_tip),
         target_tip=target_tip,
-        commits=commits._replace(has_private_history=_has_private_history(work_tree, user_checkout, commits)),
+        commits=commits.replace(has_private_history=_has_private_history(work_tree, user_checkout, commits)),
         result=result,
         changes=tuple(changes),
         defects=defects,

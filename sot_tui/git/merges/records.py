@@ -8,13 +8,13 @@ goes to the event log, with who asked for it.
 import os
 from collections.abc import Sequence
 from contextlib import suppress
-from typing import NamedTuple
 
 from sot_tui.agents.sessions.turn_mark import TurnMark
 from sot_tui.base import log_file, paths
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.json_file import JsonFile, stored_as
 from sot_tui.base.json_values import encode_value
+from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
 from sot_tui.git import git
 from sot_tui.git.merges import locking
@@ -27,7 +27,7 @@ CLEAN_UP = "clean-up"
 """The `method` of a task that had nothing to merge. It is recorded only so that an undo restores its worktree."""
 
 
-class MergeRecord(NamedTuple):
+class MergeRecord(Record):
     """The stored record of one merge, which tried to move its target branch from the commit `old` to `new`."""
 
     id: str

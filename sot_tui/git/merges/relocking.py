@@ -55,7 +55,7 @@ def regenerate_lock_files(context: MergeContext, scratch: ScratchWorktree, metho
     scratch.run_git_without_hooks("reset", "--quiet", "--hard")
     tree = tree_edits.replace_files_in_tree(reader, plan.result.tree, files)
     changes = tuple(inspection.list_changed_paths(plan.source.path, plan.onto, tree))
-    return plan._replace(result=plan.result._replace(tree=tree), changes=changes)
+    return plan.replace(result=plan.result.replace(tree=tree), changes=changes)
 
 
 def _run_tool(

@@ -73,7 +73,7 @@ class ScratchWorktree:
         self.path = f"{self._parent}/work/{os.path.basename(plan.repo.project_path) or 'project'}"
         self.is_confined = any(item.is_sandboxed for item in (plan, *others))
         copy = describe_working_copy(plan.repo, self.path, self._git_folder)
-        self.working_copy = copy._replace(is_sandboxed=self.is_confined)
+        self.working_copy = copy.replace(is_sandboxed=self.is_confined)
         self.rights = Confinement(self.working_copy, plan.common, self._parent) if self.is_confined else CommandRights()
         self._environ = _remove_agent_variables(project.environ_without_git_repo_variables())
         self._sparse_patterns = build_patterns(plan, others)

@@ -71,9 +71,9 @@ def _replan(context: MergeContext, shown: MergePlan, tip: str, onto: str, replac
     """Plan the merge of `tip` onto `onto` afresh, keeping all that the user chose or confirmed in `shown`."""
     occupants = context.list_occupants()
     present = targets.list_agents_and_shells_in_checkout(shown.source.path, occupants)
-    work_tree = shown.work_tree._replace(head=tip, base=shown.target)
+    work_tree = shown.work_tree.replace(head=tip, base=shown.target)
     plan = planning.plan_merge_of_committed_work(work_tree, occupants, onto, replaced, for_request=shown.for_request)
-    return plan._replace(
+    return plan.replace(
         own_base=shown.own_base,
         clearance=shown.clearance,
         combined_request=shown.combined_request,
@@ -94,7 +94,7 @@ def replan_with_commit(context: MergeContext, plan: MergePlan, tip: str, replace
     new_plan = _replan(context, plan, tip, plan.onto, replaced)
     if new_plan.settings != plan.settings:
         raise MergeStoppedError(MergeFailureReason.BRANCH_CHANGED, _COMMANDS_CHANGED)
-    return new_plan._replace(uncommitted_files=(), keep_reason=plan.keep_reason_if_committed)
+    return new_plan.replace(uncommitted_files=(), keep_reason=plan.keep_reason_if_committed)
 
 
 def raise_if_commands_changed(plan: MergePlan, shown_setup: str, shown_check: str) -> None:
@@ -117,7 +117,7 @@ def raise_if_rejected(context: MergeContext, plan: MergePlan) -> None:
     """Read the rejections again. The user may have decided since the plan, even while the check ran."""
     if not (plan.commits.own or plan.uncommitted_files):
         return
-    rejection = guard.read_rejection(context.home.disk, plan.work_tree._replace(base=plan.own_base), plan.target)
+    rejection = guard.read_rejection(context.home.disk, plan.work_tree.replace(base=plan.own_base), plan.target)
     if rejection:
         raise MergeStoppedError(MergeFailureReason.BLOCKED, rejection)
 

@@ -2,8 +2,8 @@
 
 import os
 from collections.abc import Collection, Sequence
-from typing import NamedTuple
 
+from sot_tui.base.records import Record
 from sot_tui.git import git, worktrees
 from sot_tui.git.branches.base_branch import find_branch_under_operation
 from sot_tui.git.branches.operations import read_operation
@@ -19,7 +19,7 @@ _MAX_PATHSPECS = 100
 """Git compares every file with every pathspec, so with more than this it is faster to ask about all files."""
 
 
-class TargetCheckout(NamedTuple):
+class TargetCheckout(Record):
     """The folder in which a merge's target branch is checked out, and anything that blocks updating it."""
 
     folder: str = ""

@@ -3,12 +3,12 @@
 import os
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import contextmanager, suppress
-from typing import NamedTuple
 lazy import hashlib
 lazy import shutil
 lazy from tempfile import TemporaryDirectory
 
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.records import Record
 from sot_tui.git import git, remove_worktree
 from sot_tui.git.changes import MAX_FILE_BYTES, MAX_FILES
 from sot_tui.git.working_copy import disposable
@@ -17,7 +17,7 @@ lazy from sot_tui.git.worktrees import Worktree
 _VERB_BY_STATUS = dict.fromkeys(("??", "A ", "AM", " A"), "Add") | dict.fromkeys(("D ", " D", "MD"), "Remove")
 
 
-class UncommittedFiles(NamedTuple):
+class UncommittedFiles(Record):
     """A worktree's changed and untracked files."""
 
     names: tuple[str, ...] = ()

@@ -7,11 +7,11 @@ were removed. The undone commit is saved under a ref, and uncommitted changes in
 import os
 from collections.abc import Sequence
 from contextlib import suppress
-from typing import NamedTuple
 
 from sot_tui.base import paths
 from sot_tui.base.clock import format_time, parse_timestamp
 from sot_tui.base.errors import RefusedError, SotError, describe_error
+from sot_tui.base.records import Record
 from sot_tui.git import copies, git, new_worktree, remove_worktree, worktrees
 from sot_tui.git.branches import base_branch
 from sot_tui.git.branches.refs import find_present_name, is_ancestor
@@ -31,7 +31,7 @@ UNDONE_REFS = "refs/sot-tui/undone"
 """The ref prefix under which the results of undone merges are saved."""
 
 
-class UndoPlan(NamedTuple):
+class UndoPlan(Record):
     """The last landing, and whether it can be undone. Every string in it is untrusted."""
 
     repo: Repository
@@ -70,7 +70,7 @@ def plan_undo(
         top = repo.main.path
         common = git.find_common_git_folder(folder)
         merges = _follow_renamed_targets(top, records.read_merge_records(home, common))
-        merges = [merge._replace(origin="") if _is_originals(merge.folder, common) else merge for merge in merges]
+        merges = [merge.replace(origin="") if _is_originals(merge.folder, common) else merge for merge in merges]
         record = next((item for item in reversed(merges) if records.is_merge_in_target_branch(top, item)), None)
         if record is None:
             raise RefusedError(f"There is no merge to undo in {repo.project_path}")
@@ -81,7 +81,7 @@ def plan_undo(
         plan = UndoPlan(
             repo, common, tuple(landing), state.blocker, state.folder, state.interrupted, removed, is_for_home
         )
-        return plan._replace(blocker=_find_reason_merge_cannot_be_undone(plan) or state.blocker)
+        return plan.replace(blocker=_find_reason_merge_cannot_be_undone(plan) or state.blocker)
     except OSError as error:
         raise RefusedError(describe_error(error)) from error
 
@@ -91,7 +91,7 @@ def _inspect_checkout(
 ) -> targets.TargetCheckout:
     unsafe = targets.find_unsafe_checkout(repo, record.target, record.old, record.new) if record.machine else None
     if unsafe:
-        return unsafe._replace(blocker=f"{unsafe.blocker}. Switch {unsafe.folder} to another branch first")
+        return unsafe.replace(blocker=f"{unsafe.blocker}. Switch {unsafe.folder} to another branch first")
     changes = inspection.list_changed_paths(repo.main.path, record.new, record.old)
     return targets.inspect_target_checkout(repo, record.target, changes, all_occupants)
 
@@ -99,7 +99,7 @@ def _inspect_checkout(
 def _follow_renamed_targets(top: str, merges: list[records.MergeRecord]) -> list[records.MergeRecord]:
     reader = GitReader(top)
     names = {target: find_present_name(reader, target) for target in {merge.target for merge in merges}}
-    return [merge._replace(target=names[merge.target]) for merge in merges]
+    return [merge.replace(target=names[merge.target]) for merge in merges]
 
 
 def _is_originals(folder: str, common: str) -> bool:
@@ -266,5 +266,5 @@ def _restore_followers(record: records.MergeRecord) -> None:
         before = worktrees.parse_worktree_origin(text)
         now = base_branch.read_worktree_origin(git_folder)
         if before and now and now.start == before.start:  # otherwise it is gone, or its name was used again
-            origin = before._replace(builds_on=now.builds_on or before.builds_on, dropped=now.dropped)
+            origin = before.replace(builds_on=now.builds_on or before.builds_on, dropped=now.dropped)
             base_branch.write_worktree_origin(git_folder, origin)

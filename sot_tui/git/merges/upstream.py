@@ -1,15 +1,15 @@
 """Fetches the remote copy of a landing's target, and says how the two stand. Only its remote-tracking ref moves."""
 
 import threading
-from typing import NamedTuple
 
+from sot_tui.base.records import Record
 from sot_tui.git import git
 from sot_tui.git.branches import refs, start_point
 from sot_tui.git.pulls import push, remotes
 from sot_tui.git.timed_process import GitReader
 
 
-class Upstream(NamedTuple):
+class Upstream(Record):
     """The remote copy of a branch, as last fetched. `ref` is empty if it has none."""
 
     ref: str = ""

@@ -3,9 +3,9 @@
 import re
 from collections.abc import Sequence
 from enum import Enum, auto
-from typing import NamedTuple
 
 from sot_tui.base.plurals import pluralize
+from sot_tui.base.records import Record
 from sot_tui.git.conflicts.replay import ReplayFault
 from sot_tui.git.merges import prompts
 from sot_tui.git.merges.context import MergeFailureReason, MergeResult
@@ -40,7 +40,7 @@ class FactRole(Enum):
     NO_CONFLICTS = auto()
 
 
-class PlanFact(NamedTuple):
+class PlanFact(Record):
     """One labelled line of a plan. A fact without a text is dropped, so builders can add one unconditionally."""
 
     label: str
@@ -473,7 +473,7 @@ def describe_updated_folder(folder: str, *, is_interrupted: bool) -> str:
 
 def list_checks_disabled_by_options(plan: MergePlan, options: MergeOptions) -> list[str]:
     """Return display names for what the user's merge options skip: the project's check command and git hooks."""
-    would_run = plan.hooks_to_run(options._replace(hooks=True))
+    would_run = plan.hooks_to_run(options.replace(hooks=True))
     unverified = [name for name in would_run if name not in plan.hooks_to_run(options)]
     skipped = []
     if plan.settings.check and not options.check:

@@ -116,7 +116,7 @@ class Workbench:
         """Let the target's hooks judge a change. A refusal is blamed on `plan`."""
         self._context.begin_stage(MergeStage.HOOKS)
         with self._closing_on_failure():
-            scratch, commands = self._check_out(plan._replace(commits=plan.commits._replace(start=change.new)))
+            scratch, commands = self._check_out(plan.replace(commits=plan.commits.replace(start=change.new)))
             scratch.plan = plan
             tree = scratch.read_git_output("rev-parse", "HEAD^{tree}")
             if self._set_up_tree != tree:
@@ -124,7 +124,7 @@ class Workbench:
                 self._context.begin_stage(MergeStage.HOOKS)
             self._last_built = ""
             judged = {*change.judged_messages, *self._judged_messages}
-            return hook_verdict.judge_change(scratch, change._replace(judged_messages=judged))
+            return hook_verdict.judge_change(scratch, change.replace(judged_messages=judged))
 
     def find_refused_commit(self, plan: MergePlan, commits: Collection[str], old: str, new: str) -> str | None:
         """Return one of `commits` that `pre-commit` refuses, and whose fault the change from `old` to `new` hides."""
@@ -133,7 +133,7 @@ class Workbench:
             with self._closing_on_failure():
                 if self._set_up_tree is None:
                     self._set_up_for_hooks(*self._check_out(plan), plan.result.tree, None)
-                scratch, _ = self._check_out(plan._replace(commits=plan.commits._replace(start=commit)))
+                scratch, _ = self._check_out(plan.replace(commits=plan.commits.replace(start=commit)))
                 self._last_built = ""
                 if hook_verdict.refuses_commit(scratch, commit, plan.source.branch):
                     return commit
@@ -142,7 +142,7 @@ class Workbench:
     def commit_edits(self, plan: MergePlan, change: WholeChange, edits: HookEdits, *, amends: bool) -> BuiltMergeCommit:
         """Commit what `judge` has just returned."""
         with self._closing_on_failure():
-            scratch, _ = self._check_out(plan._replace(commits=plan.commits._replace(start=change.new)))
+            scratch, _ = self._check_out(plan.replace(commits=plan.commits.replace(start=change.new)))
             scratch.plan = plan
             commit = hook_verdict.commit_edits(scratch, change, edits, amends=amends)
             raise_if_unfit(plan, commit)
@@ -179,7 +179,7 @@ class Workbench:
             if self._open and self._last_built == commit:
                 scratch, commands = self._open
             else:
-                scratch, commands = self._check_out(plan._replace(commits=plan.commits._replace(start=commit)))
+                scratch, commands = self._check_out(plan.replace(commits=plan.commits.replace(start=commit)))
                 if is_open:
                     scratch.restore_files(keep_untracked=self._set_up_tree == tree)
             scratch.plan = plan
@@ -195,7 +195,7 @@ class Workbench:
     def run_tests(self, plan: MergePlan, tree: str, swapped: str = "") -> StepOutcome:
         """Try a tree that will not land, as in `ScratchCommands.run_tests`."""
         commit = dry_run.commit_tree(plan.source.path, tree, plan.commits.start)
-        _, commands = self._check_out(plan._replace(commits=plan.commits._replace(start=commit)))
+        _, commands = self._check_out(plan.replace(commits=plan.commits.replace(start=commit)))
         return commands.run_tests(swapped)
 
     def _check_out(self, plan: MergePlan) -> tuple[ScratchWorktree, ScratchCommands]:
@@ -252,7 +252,7 @@ def _judge_finished_commits(bench: Workbench, plan: MergePlan, change: WholeChan
 def try_branch_before_push(context: MergeContext, plan: MergePlan, change: WholeChange, *, runs_check: bool) -> None:
     """Run the hooks, the set-up and the check on a branch's own commit. Raises MergeStoppedError on failure."""
     commit = change.new
-    on_branch = plan._replace(target=plan.source.branch, source=plan.source._replace(head=commit))
+    on_branch = plan.replace(target=plan.source.branch, source=plan.source.replace(head=commit))
     with locking.lock_repository(context, plan.common), Workbench(context) as bench:
         _judge_finished_commits(bench, plan, change)
         if runs_check and plan.settings.check:

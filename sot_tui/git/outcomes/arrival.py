@@ -30,7 +30,7 @@ class WorkArrival:
             return self._known_target
         record = self._record
         origin = get_origin(record)
-        origin = origin._replace(base=record.target, fallbacks=(origin.base, *origin.fallbacks), builds_on="")
+        origin = origin.replace(base=record.target, fallbacks=(origin.base, *origin.fallbacks), builds_on="")
         head = record.head if record.head and self.has_commit(record.head) else ""
         finder = base_branch.BaseBranchFinder(self._reader, self._common)
         base = finder.find_base(record.branch, head, origin, with_dropped=False)  # the branch's reflog may be gone

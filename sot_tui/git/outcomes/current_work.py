@@ -3,8 +3,8 @@
 import os
 import re
 from collections.abc import Sequence
-from typing import NamedTuple
 
+from sot_tui.base.records import Record
 from sot_tui.git import git, tree_edits
 from sot_tui.git.branches import landed, stacked
 from sot_tui.git.merges import uncommitted
@@ -16,7 +16,7 @@ _LOGGED_COMMIT = re.compile(r"/(\d+)\0\n((?:[^/\0][^\0]*\0)*)")
 """A commit as `list_committed_files` asks for it: a slash and its time, and then its paths, each ended by NUL."""
 
 
-class CurrentWork(NamedTuple):
+class CurrentWork(Record):
     """What a worktree holds now."""
 
     commit: str | None

@@ -69,7 +69,7 @@ def _settle_without_folder(common: str, record: TaskRecord, arrival: WorkArrival
         if has_landed:
             recording.close_record(editor, recording.mark_as_landed(record, arrival))
         else:
-            editor.save(record._replace(outcome=Outcome.REMOVED, changed_at=time.time()))
+            editor.save(record.replace(outcome=Outcome.REMOVED, changed_at=time.time()))
 
 
 def read_current_records(common: str) -> TaskRecords:
@@ -101,9 +101,9 @@ def _record_reset(records: TaskRecords, record: TaskRecord, arrival: WorkArrival
     if not (record.commit and arrival.has_commit(record.commit)):
         return
     if arrival.holds(record.commit):
-        judged = record._replace(result=arrival.target_commit, is_own_landing=False)
+        judged = record.replace(result=arrival.target_commit, is_own_landing=False)
     else:
-        judged = record._replace(outcome=Outcome.REMOVED, changed_at=time.time(), result=None, is_own_landing=False)
+        judged = record.replace(outcome=Outcome.REMOVED, changed_at=time.time(), result=None, is_own_landing=False)
     with edit_task_records(records.common) as editor:
         if editor.records.by_id.get(record.id) == record:
             editor.save(judged)

@@ -80,7 +80,7 @@ def restore_folder(common: str, record: TaskRecord, known_folder: str | None = N
         warnings = _write_files(common, record, git_folder, path)
         origin = base_branch.read_worktree_origin(git_folder) or get_origin(record)
         warnings += new_worktree.equip_worktree(path, repo.main.path, origin)
-        editor.save(record._replace(folder=editor.records.to_stored_folder(path)))
+        editor.save(record.replace(folder=editor.records.to_stored_folder(path)))
     recording.record_work(path, is_known_whole=True)
     return new_worktree.NewWorktree(path, record.target, tuple(warnings))
 

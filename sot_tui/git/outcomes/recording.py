@@ -8,9 +8,9 @@ import os
 import time
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
-from typing import NamedTuple
 
 from sot_tui.base.errors import SotError
+from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
 from sot_tui.git import checkout as checkouts, git, worktrees
 from sot_tui.git.branches import base_branch
@@ -28,7 +28,7 @@ _MAX_TIMES_OF_FILE = 20
 _FINAL = frozenset({Outcome.LANDED, Outcome.NO_CHANGE})
 
 
-class TaskLabel(NamedTuple):
+class TaskLabel(Record):
     """What the engine knows about the task in a worktree, and git does not."""
 
     task_id: str | None = None
@@ -52,7 +52,7 @@ def close_record(editor: RecordEditor, record: TaskRecord) -> None:
 
 def mark_as_landed(record: TaskRecord, arrival: WorkArrival) -> TaskRecord:
     """Return the record of a task that was merged by someone else."""
-    return record._replace(
+    return record.replace(
         outcome=Outcome.LANDED, changed_at=time.time(), target=arrival.target, result=arrival.target_commit or None
     )
 
@@ -82,15 +82,15 @@ class _WorktreeRecord:
         name = worktrees.worktree_name_from_path(self._checkout.top, os.path.dirname(self._checkout.common))
         record = TaskRecord(make_id(), Outcome.OPEN, self._now, "", worktree=self._worktree_id, name=name, files={})
         earlier = self.record
-        return self.describe(record._replace(began_at=earlier.changed_at) if earlier else record)
+        return self.describe(record.replace(began_at=earlier.changed_at) if earlier else record)
 
     def describe(self, record: TaskRecord) -> TaskRecord:
         """Add where the worktree is now and, until the task has landed, what the engine knows of it."""
         checkout = self._checkout
         label = self._label
         records = self._editor.records
-        record = record._replace(folder=records.to_stored_folder(checkout.top), seen_at=self._now)
-        record = record._replace(turn=label.finished_at or record.turn)
+        record = record.replace(folder=records.to_stored_folder(checkout.top), seen_at=self._now)
+        record = record.replace(turn=label.finished_at or record.turn)
         if record.outcome in _FINAL and record.task_id:
             return record
         # A list's line and its title belong to the first work that lands. What follows in that folder is another task.
@@ -99,8 +99,8 @@ class _WorktreeRecord:
             for other in records
         )
         if label.planned_at and not has_line_landed:
-            record = record._replace(keys=label.keys or record.keys, began_at=label.planned_at)
-        return record._replace(
+            record = record.replace(keys=label.keys or record.keys, began_at=label.planned_at)
+        return record.replace(
             task_id=label.task_id or record.task_id,
             title=sanitize_line(label.title, _TITLE_CHARS) or record.title,
             cost=record.cost if has_line_landed else label.cost or record.cost,
@@ -132,7 +132,7 @@ class _WorktreeRecord:
         elif record.outcome in _FINAL:
             self._editor.save(self.describe(record))
         else:  # the refs of what it has taken back stay
-            self._editor.save(self._with_decision(record._replace(head=self._checkout.head, commit=None, tree=None)))
+            self._editor.save(self._with_decision(record.replace(head=self._checkout.head, commit=None, tree=None)))
 
     def _close_if_merged(self, record: TaskRecord, work: CurrentWork) -> TaskRecord:
         """Notice that the user, the agent or a forge has merged the task since it was last recorded."""
@@ -143,7 +143,7 @@ class _WorktreeRecord:
         has_recorded_files = record.commit is not None and work.tree == record.tree
         if not work.is_unmerged and (has_recorded_files or arrival.holds_own_branch()):
             files = record.files if work.tree == record.tree else None  # its last changes were never seen unmerged
-            record = record._replace(head=self._checkout.head, commit=work.commit, tree=work.tree, files=files)
+            record = record.replace(head=self._checkout.head, commit=work.commit, tree=work.tree, files=files)
         elif not arrival.holds_recorded_work():
             return record
         record = mark_as_landed(record, arrival)
@@ -157,7 +157,7 @@ class _WorktreeRecord:
         if record.outcome in _FINAL and work.commit and WorkArrival(self._checkout.common, record).holds(work.commit):
             return None
         # If it had landed, the target has been reset since.
-        return self.describe(record._replace(result=None, is_own_landing=False))
+        return self.describe(record.replace(result=None, is_own_landing=False))
 
     def _record_task_without_work(self, work: CurrentWork) -> None:
         record = self.start_record()
@@ -173,12 +173,12 @@ class _WorktreeRecord:
         changed_at = self._label.finished_at or self._now
         changed: list[str] = []
         if work.tree != record.tree or work.tree is None:
-            record = record._replace(changed_at=changed_at)
+            record = record.replace(changed_at=changed_at)
         if record.tree and work.tree and work.tree != record.tree:
             with suppress(SotError):  # in a worktree that is not ours, git may have pruned the earlier tree
                 changed = git.list_changed_files(self._checkout.top, record.tree, work.tree)
         record = _with_files(record, work.files, dict.fromkeys(changed, changed_at))
-        record = record._replace(head=self._checkout.head, commit=work.commit, tree=work.tree)
+        record = record.replace(head=self._checkout.head, commit=work.commit, tree=work.tree)
         self._editor.save(self._with_decision(record))
 
     def _with_decision(self, record: TaskRecord) -> TaskRecord:
@@ -186,7 +186,7 @@ class _WorktreeRecord:
         if is_rejected is None:
             is_rejected = record.outcome is Outcome.REJECTED
         outcome = Outcome.REJECTED if is_rejected else Outcome.OPEN
-        return record if outcome is record.outcome else record._replace(outcome=outcome, changed_at=self._now)
+        return record if outcome is record.outcome else record.replace(outcome=outcome, changed_at=self._now)
 
 
 def _with_files(record: TaskRecord, files: Mapping[str, float], changed_again: Mapping[str, float]) -> TaskRecord:
@@ -194,7 +194,7 @@ def _with_files(record: TaskRecord, files: Mapping[str, float], changed_again: M
     merged = {path: (at,) for path, at in files.items()} | (record.files or {})
     for path in changed_again.keys() & (record.files or {}).keys():
         merged[path] = (*merged[path], changed_again[path])[-_MAX_TIMES_OF_FILE:]
-    return record._replace(files=dict(sorted(merged.items())[:_MAX_LISTED_FILES]))
+    return record.replace(files=dict(sorted(merged.items())[:_MAX_LISTED_FILES]))
 
 
 @contextmanager
@@ -219,7 +219,7 @@ def record_work(folder: str, label: TaskLabel = NO_LABEL, *, is_known_whole: boo
         worktree.update(is_known_whole=is_known_whole)
 
 
-class Landing(NamedTuple):
+class Landing(Record):
     """What one of our landings has done with a task."""
 
     target: str
@@ -235,7 +235,7 @@ def record_landing(folder: str, landing: Landing) -> None:
     with _open_worktree(folder, NO_LABEL) as (editor, worktree):
         noticed = worktree.find_noticed_landing(landing.result) if landing.has_moved_target else None
         if noticed:  # the engine has seen the target move, and has taken it for a merge by hand
-            editor.save(noticed._replace(is_own_landing=True))
+            editor.save(noticed.replace(is_own_landing=True))
             return
         record = worktree.record
         if record is None or (record.outcome in _FINAL and landing.has_work):
@@ -243,7 +243,7 @@ def record_landing(folder: str, landing: Landing) -> None:
         if record.outcome in _FINAL:
             return
         head, tree = git.read_output(folder, "rev-parse", "HEAD", "HEAD^{tree}").split()
-        record = _with_files(worktree.describe(record), list_committed_files(folder, landing.commits), {})._replace(
+        record = _with_files(worktree.describe(record), list_committed_files(folder, landing.commits), {}).replace(
             outcome=Outcome.LANDED if landing.has_work else Outcome.NO_CHANGE,
             changed_at=time.time(),
             title=record.title or sanitize_line(landing.title, _TITLE_CHARS),
@@ -276,7 +276,7 @@ def find_record_before_removal(common: str, folder: str) -> TaskRecord | None:
 def record_removal(common: str, record_id: str, merged_into: str) -> None:
     """Record that we have removed a worktree whose work, if it had any, is in the branch `merged_into`."""
     with edit_task_records(common) as editor:
-        record = editor.records.by_id[record_id]._replace(seen_at=time.time())
+        record = editor.records.by_id[record_id].replace(seen_at=time.time())
         if record.outcome in _FINAL:
             editor.save(record)
         elif record.commit:
@@ -288,12 +288,12 @@ def record_removal(common: str, record_id: str, merged_into: str) -> None:
 def record_discard(common: str, record_id: str) -> None:
     """Record that a task's work is saved as discarded, and its worktree removed. One that had landed stays so."""
     with edit_task_records(common) as editor:
-        record = editor.records.by_id[record_id]._replace(seen_at=time.time())
+        record = editor.records.by_id[record_id].replace(seen_at=time.time())
         if record.outcome in _FINAL:
             editor.save(record)
             return
         merged_into_it = [
-            other._replace(outcome=Outcome.REMOVED, changed_at=time.time(), is_own_landing=False)
+            other.replace(outcome=Outcome.REMOVED, changed_at=time.time(), is_own_landing=False)
             for other in editor.records
             if other.outcome is Outcome.LANDED
             and other.target == record.branch
@@ -305,11 +305,11 @@ def record_discard(common: str, record_id: str) -> None:
 
 def _mark_as_removed(record: TaskRecord) -> TaskRecord:
     """A rejected task stays so, or its line would be planned again."""
-    record = record._replace(commit=None, tree=None)
+    record = record.replace(commit=None, tree=None)
     return (
         record
         if record.outcome is Outcome.REJECTED
-        else record._replace(outcome=Outcome.REMOVED, changed_at=time.time())
+        else record.replace(outcome=Outcome.REMOVED, changed_at=time.time())
     )
 
 
@@ -332,12 +332,12 @@ def record_undo(common: str, folder: str, *, is_recreated: bool) -> None:
             write_folder_id(git.find_git_folder(folder), record.worktree)
         later = [other for other in in_folder[in_folder.index(record) + 1 :] if other.worktree == record.worktree]
         commit = record.commit if record.outcome is Outcome.LANDED else None
-        record = record._replace(outcome=Outcome.OPEN, changed_at=time.time(), result=None, is_own_landing=False)
-        record = record._replace(commit=commit)
+        record = record.replace(outcome=Outcome.OPEN, changed_at=time.time(), result=None, is_own_landing=False)
+        record = record.replace(commit=commit)
         for version in (record, *later):
             if version.commit and record.origin:
                 turn_refs.keep_commit(common, record, version.commit)
-                record = record._replace(head=version.head, commit=version.commit, tree=version.tree)
+                record = record.replace(head=version.head, commit=version.commit, tree=version.tree)
         editor.save(record, deleted=later)
         for other in later:
             turn_refs.release_commits(common, other)

@@ -14,11 +14,11 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from enum import Enum
-from typing import NamedTuple
 
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.json_values import decode_stored, encode_value
+from sot_tui.base.records import Record
 from sot_tui.git.outcomes.repository_format import require_known_format
 
 _MAX_FILE_BYTES = 1 << 29
@@ -40,7 +40,7 @@ class Outcome(Enum):
     """A migration has added it, and what told its outcome had been deleted by then."""
 
 
-class TaskRecord(NamedTuple):
+class TaskRecord(Record):
     """One task, from its start to its outcome. Work that follows a landing in the same folder gets a new record."""
 
     id: str

@@ -120,7 +120,7 @@ def adopt_record(common: str, record: TaskRecord) -> TaskRecord:
         if other and other.outcome is Outcome.OPEN:
             return other  # another process was first
         git_folder = _find_listed_git_folder(common, top)
-        record = record._replace(worktree=ensure_folder_id(git_folder) if git_folder else make_id())
+        record = record.replace(worktree=ensure_folder_id(git_folder) if git_folder else make_id())
         editor.save(record)
     remember_repository(os.environ, common)
     return record

@@ -7,10 +7,10 @@ import os
 import shlex
 from collections.abc import Collection
 from contextlib import suppress
-from typing import NamedTuple
 
 from sot_tui.base import paths
 from sot_tui.base.errors import SotError
+from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
 from sot_tui.git import git, worktrees
 from sot_tui.git.outcomes import lost_folders, unrecorded
@@ -19,7 +19,7 @@ from sot_tui.git.outcomes.known_repositories import find_records_of_folder
 from sot_tui.git.outcomes.task_records import TaskRecord, TaskRecords, read_task_records
 
 
-class WayBack(NamedTuple):
+class WayBack(Record):
     """A deleted worktree that can be brought back."""
 
     records: TaskRecords

@@ -3,14 +3,13 @@
 A forge's "merged" is about the request's branch, from which a colleague may have taken the task out.
 """
 
-from typing import NamedTuple
-
+from sot_tui.base.records import Record
 from sot_tui.git import git
 from sot_tui.git.merges import dry_run
 from sot_tui.git.timed_process import GitReader
 
 
-class SentChange(NamedTuple):
+class SentChange(Record):
     """A task's change, from the commit `before` to `after`. In `final`, the request's later tasks are on top of it."""
 
     folder: str

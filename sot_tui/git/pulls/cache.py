@@ -6,11 +6,14 @@ The combined pull requests that are under way are here too, on whatever forge.
 import os
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from typing import Any, NamedTuple
+from typing import Any
+
+from msgspec.structs import asdict, astuple
 
 from sot_tui.base import paths
 from sot_tui.base.json_file import DamagedFileError, JsonFile
 from sot_tui.base.json_values import decode_stored, encode_value
+from sot_tui.base.records import Record
 from sot_tui.git.pulls.values import (
     CLOSED,
     CombinedRequest,
@@ -26,7 +29,7 @@ EXPIRY_S = 30 * 86400
 """A repository is forgotten when nothing has been asked about it for this long."""
 
 
-class CachedRepositoryPullRequests(NamedTuple):
+class CachedRepositoryPullRequests(Record):
     """The known pull requests of one local clone, newest first."""
 
     address: GitHubRepository = GitHubRepository()
@@ -42,7 +45,7 @@ class CachedRepositoryPullRequests(NamedTuple):
     returned: tuple[ReturnedTask, ...] = ()
 
 
-class FolderPullRequestLink(NamedTuple):
+class FolderPullRequestLink(Record):
     """Records which pull request belongs to an agent's folder, so that readers need not run git."""
 
     git_dir: str = ""
@@ -52,7 +55,7 @@ class FolderPullRequestLink(NamedTuple):
     head: str = ""
 
 
-class PullRequestCacheContents(NamedTuple):
+class PullRequestCacheContents(Record):
     """The contents of the pull request cache.
 
     `repositories` is keyed by git folder. `links` maps each agent's folder to its pull request.
@@ -73,7 +76,7 @@ class PullRequestCacheContents(NamedTuple):
         }
         for folder, link in self.links.items():
             cached = self.repositories.get(link.git_dir, CachedRepositoryPullRequests())
-            pull = next((pull._replace(commits=()) for pull in cached.pulls if pull.number == link.number), None)
+            pull = next((pull.replace(commits=()) for pull in cached.pulls if pull.number == link.number), None)
             if pull or cached.error:
                 statuses[folder] = PullRequestStatus(pull, link.head, cached.fetched_at, cached.error)
         for git_dir, request in self.list_combined_requests():
@@ -94,7 +97,7 @@ class PullRequestCacheContents(NamedTuple):
             # One failed check is one need, so only the first task carries the feedback.
             shown = None
             if pull:
-                shown = pull._replace(commits=(), feedback=() if position else pull.feedback)
+                shown = pull.replace(commits=(), feedback=() if position else pull.feedback)
             part = CombinedRequestPart(request.branch, request.url, task.head, request.sent_at, position, task.turn)
             statuses[task.agent_folder] = PullRequestStatus(shown, request.commit, cached.fetched_at, error, part)
         return statuses
@@ -166,7 +169,7 @@ class PullRequestCache:
             if link is None or cached is None:
                 return
             pulls = (_mark_handled(pull, feedback_ids) if pull.number == link.number else pull for pull in cached.pulls)
-            contents.repositories[link.git_dir] = cached._replace(pulls=tuple(pulls))
+            contents.repositories[link.git_dir] = cached.replace(pulls=tuple(pulls))
 
     def store_combined_request(
         self, git_dir: str, request: CombinedRequest, project: GitHubRepository | None, new: PullRequest | None = None
@@ -175,10 +178,10 @@ class PullRequestCache:
         with self.edit_under_lock() as contents:
             cached = contents.repositories.get(git_dir, CachedRepositoryPullRequests())
             others = (other for other in cached.combined if other.branch != request.branch)
-            cached = cached._replace(combined=(*others, request), address=project or cached.address)
+            cached = cached.replace(combined=(*others, request), address=project or cached.address)
             if new:
                 pulls = (pull for pull in cached.pulls if pull.number != new.number)
-                cached = cached._replace(pulls=(new, *pulls), fetched_at=self._clock.now())
+                cached = cached.replace(pulls=(new, *pulls), fetched_at=self._clock.now())
             contents.repositories[git_dir] = cached
 
     def record_fetch_error(self, git_dir: str, branch: str, error: str) -> None:
@@ -186,8 +189,8 @@ class PullRequestCache:
         with self.edit_under_lock() as contents:
             cached = contents.repositories.get(git_dir)
             if cached:
-                combined = (item._replace(error=error) if item.branch == branch else item for item in cached.combined)
-                contents.repositories[git_dir] = cached._replace(combined=tuple(combined))
+                combined = (item.replace(error=error) if item.branch == branch else item for item in cached.combined)
+                contents.repositories[git_dir] = cached.replace(combined=tuple(combined))
 
     def forget_combined_request(self, git_dir: str, branch: str, returned: Sequence[ReturnedTask] = ()) -> None:
         """Stop following a combined request, and record which of its tasks return to the user. Raises OSError."""
@@ -196,7 +199,7 @@ class PullRequestCache:
             if cached:
                 combined = (request for request in cached.combined if request.branch != branch)
                 earlier = (task for task in cached.returned if os.path.isdir(task.folder))
-                cached = cached._replace(combined=tuple(combined), returned=(*earlier, *returned))
+                cached = cached.replace(combined=tuple(combined), returned=(*earlier, *returned))
                 contents.repositories[git_dir] = cached
 
     def forget_returned_tasks(self, git_dir: str, folders: Collection[str]) -> None:
@@ -206,12 +209,12 @@ class PullRequestCache:
         with self.edit_under_lock() as contents:
             cached = contents.repositories.get(git_dir, CachedRepositoryPullRequests())
             others = tuple(task for task in cached.returned if task.folder not in folders)
-            contents.repositories[git_dir] = cached._replace(returned=others)
+            contents.repositories[git_dir] = cached.replace(returned=others)
 
     def _write_without_expired(self, contents: PullRequestCacheContents) -> None:
         now = self._clock.now()
         repositories = {
-            git_dir: encode_value(cached) | {"address": [*cached.address]}
+            git_dir: encode_value(cached) | {"address": astuple(cached.address)}
             for git_dir, cached in contents.repositories.items()
             # A repository that was never queried has no time yet, and is kept.
             if cached.combined or cached.returned or now - (max(cached.polled_at, cached.fetched_at) or now) < EXPIRY_S
@@ -223,11 +226,11 @@ class PullRequestCache:
 def _mark_handled(pull: PullRequest, feedback_ids: tuple[str, ...]) -> PullRequest:
     """Add to a pull request's handled feedback, and forget the ids that are no longer among its feedback."""
     handled = feedback_ids + pull.handled
-    return pull._replace(handled=tuple(item for item in pull.feedback if item in handled))
+    return pull.replace(handled=tuple(item for item in pull.feedback if item in handled))
 
 
 def _parse_pull_request_cache(fields: dict[str, Any]) -> PullRequestCacheContents:
     # The file stores an address as a list, but the decoder expects an object.
     for cached in fields["repositories"].values():
-        cached["address"] = GitHubRepository(*cached["address"])._asdict()
+        cached["address"] = asdict(GitHubRepository(*cached["address"]))
     return decode_stored(PullRequestCacheContents, fields)

@@ -2,10 +2,10 @@
 
 import re
 from collections.abc import Sequence
-from typing import NamedTuple
 
 from sot_tui.agents.transcripts.reading import entries, logs
 from sot_tui.agents.transcripts.summaries.wording import markdown_to_one_line
+from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line, sanitize_lines
 from sot_tui.comm.report_line import put_headline_first
 from sot_tui.git import git
@@ -25,7 +25,7 @@ _TEMPLATE_PATH = re.compile(r"(?:\.github/|docs/)?pull_request_template(?:\.md|\
 """The path of a pull request template, such as `.github/PULL_REQUEST_TEMPLATE.md`."""
 
 
-class ConversationSummary(NamedTuple):
+class ConversationSummary(Record):
     """The title of an agent's conversation and its last answer. Either may be empty."""
 
     title: str = ""
@@ -34,7 +34,7 @@ class ConversationSummary(NamedTuple):
     """The agent gave the conversation no title, so `title` is the start of the first prompt."""
 
 
-class PullRequestText(NamedTuple):
+class PullRequestText(Record):
     """A pull request's title and body."""
 
     title: str = ""

@@ -7,9 +7,9 @@ can pass for the user's own words. Nothing here sends anything.
 import re
 import unicodedata
 from collections.abc import Iterable
-from typing import NamedTuple
 
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.records import Record
 from sot_tui.base.text import is_spelling_joiner, sanitize_line
 from sot_tui.git import gh, project
 from sot_tui.git.pulls import remotes
@@ -42,7 +42,7 @@ _PREAMBLE = (
 )
 
 
-class FeedbackPrompt(NamedTuple):
+class FeedbackPrompt(Record):
     """A prompt with a pull request's feedback, and the ids of the items that it covers."""
 
     number: int

@@ -23,4 +23,4 @@ def create_pull_request(
     link = re.search(r"https?://\S+/pull/(\d+)", created.out.decode(errors="replace"))
     if not (created.ok and link):
         raise RefusedError("gh printed no link" if created.ok else created.error)
-    return new._replace(number=int(link[1]), url=link[0], state=DRAFT if draft else OPEN)
+    return new.replace(number=int(link[1]), url=link[0], state=DRAFT if draft else OPEN)

@@ -8,9 +8,9 @@ import shlex
 from collections.abc import Iterable, Sequence
 from enum import Enum
 from itertools import count
-from typing import NamedTuple
 
 from sot_tui.base.errors import RefusedError, SotError
+from sot_tui.base.records import Record
 from sot_tui.git import checkout as checkouts, gh, git, ignored_files, project, worktrees
 from sot_tui.git.branches.stray_work import list_stray_work
 from sot_tui.git.checkout import Checkout
@@ -22,6 +22,7 @@ from sot_tui.git.merges.vetting import private_files
 from sot_tui.git.merges.wording import describe_private_files
 from sot_tui.git.pulls import description, matching, push, remotes, tracking
 from sot_tui.git.pulls.description import ConversationSummary, PullRequestText
+from sot_tui.git.pulls.push import CommitSummary, PushPlan
 from sot_tui.git.pulls.tracking import PullRequestTracker
 from sot_tui.git.pulls.values import DRAFT, MERGED, REVIEW_REQUIRED, CombinedRequest, GitHubRepository, PullRequest
 lazy from sot_tui.agents.occupant import AgentOrShellInFolder
@@ -45,7 +46,7 @@ PUSHING_STEPS = frozenset({PullRequestStep.OPEN, PullRequestStep.UPDATE, PullReq
 PUSH_JUDGING_HOOKS = (hooks.PRE_COMMIT, hooks.COMMIT_MESSAGE)
 
 
-class PullRequestPlan(NamedTuple):
+class PullRequestPlan(Record):
     """A plan to open, update, merge or clean up a branch's pull request. Every string in it is untrusted."""
 
     folder: str
@@ -60,10 +61,10 @@ class PullRequestPlan(NamedTuple):
     project: GitHubRepository = GitHubRepository()
     project_remote: str = ""
     """The name of the remote that fetches from `project`, if there is one."""
-    push: push.PushPlan | None = None
+    push: PushPlan | None = None
     head_repository: GitHubRepository = GitHubRepository()
     """The repository that is pushed to: the project or a fork."""
-    commits: tuple[push.CommitSummary, ...] = ()
+    commits: tuple[CommitSummary, ...] = ()
     """The commits that the server's base branch lacks, oldest first."""
     inherited: frozenset[str] = frozenset()
     """The ids among `commits` that are on the local base branch, and so are not the agent's."""
@@ -104,7 +105,7 @@ def plan_pull_request(
     combined = tracker.cache.read().find_combined_request(checkout.top)
     if combined:
         plan = _plan_merge_of_combined_request(plan, tracker, combined)
-        return plan._replace(blocker=_find_rejected_task(home, combined) or plan.blocker)
+        return plan.replace(blocker=_find_rejected_task(home, combined) or plan.blocker)
     try:
         if not gh.is_gh_installed():
             raise RefusedError(
@@ -117,11 +118,11 @@ def plan_pull_request(
         if pull is None or pull.state != MERGED:
             raise
         # A merge is final, so the cache will do.
-        return plan_clean_up_after_merge(home, plan._replace(pull=pull), occupants)
+        return plan_clean_up_after_merge(home, plan.replace(pull=pull), occupants)
     tracker.link_folder_to_pull_request(folder, checkout)
     if pull and not pull.is_open and into and _strip_remote_prefix(into, layout) != pull.base:
         pull = None  # the same work is now meant for another branch
-    plan = plan._replace(pull=pull, project=layout.project, project_remote=layout.project_remote)
+    plan = plan.replace(pull=pull, project=layout.project, project_remote=layout.project_remote)
     plan = _complete_plan_from_github_reply(plan, layout, reply)
     if plan.step is PullRequestStep.CLEAN_UP:
         return plan_clean_up_after_merge(home, plan, occupants)
@@ -129,13 +130,13 @@ def plan_pull_request(
     if plan.blocker:
         return plan
     if plan.step is PullRequestStep.MERGE:
-        return plan._replace(removal=_plan_local_merge(home, plan, occupants, clean=True))
+        return plan.replace(removal=_plan_local_merge(home, plan, occupants, clean=True))
     if plan.step in PUSHING_STEPS and _has_check_or_hooks(plan):
-        plan = plan._replace(checking=_plan_local_merge(home, plan, occupants, clean=False))
+        plan = plan.replace(checking=_plan_local_merge(home, plan, occupants, clean=False))
     if plan.step is not PullRequestStep.OPEN:
         return plan
     own = [commit for commit in plan.commits if commit.id not in plan.inherited]
-    return plan._replace(
+    return plan.replace(
         text=description.suggest_title_and_body(checkout.top, checkout.branch, own, conversation, plan.template)
     )
 
@@ -161,7 +162,7 @@ def _block_private_commits(plan: PullRequestPlan) -> PullRequestPlan:
     fork = git.read_output_or_empty(checkout.top, "merge-base", checkout.head, checkout.base_ref) or f"{commits[0]}^"
     main = ignored_files.find_source_checkout(checkout.top)
     if files := private_files.find_private_files_in_commits(checkout.top, main, fork, commits):
-        return plan._replace(
+        return plan.replace(
             blocker=f"A commit of {checkout.branch} has {describe_private_files(files)}. That is never pushed",
             fix_prompt=prompts.build_take_out_private_files_prompt(checkout.branch, files, fork),
         )
@@ -171,9 +172,9 @@ def _block_private_commits(plan: PullRequestPlan) -> PullRequestPlan:
 def _obey_decisions(home: CommHome, plan: PullRequestPlan) -> PullRequestPlan:
     """Return the plan, blocked if it would push or merge what the user has rejected or has not accepted."""
     clearance = read_clearance(home.disk, plan.checkout, plan.base)
-    plan = plan._replace(clearance=clearance, stray_work=list_stray_work(plan.checkout))
+    plan = plan.replace(clearance=clearance, stray_work=list_stray_work(plan.checkout))
     refusal = clearance.explain_refusal(commit.id for commit in plan.commits)
-    return plan._replace(blocker=refusal, fix_prompt="") if refusal else plan
+    return plan.replace(blocker=refusal, fix_prompt="") if refusal else plan
 
 
 def _find_rejected_task(home: CommHome, request: CombinedRequest) -> str | None:
@@ -202,7 +203,7 @@ def _plan_merge_of_combined_request(
     pull, reply = tracker.fetch_pull_request(checkout, layout)
     if pull is None or not pull.is_open:
         raise RefusedError(f"{prefix}, which is no longer open")
-    plan = plan._replace(
+    plan = plan.replace(
         step=PullRequestStep.MERGE,
         pull=pull,
         base=pull.base,
@@ -211,11 +212,11 @@ def _plan_merge_of_combined_request(
         is_combined=True,
     )
     if not matching.is_commit_in_pull_request(pull, request.commit):
-        return plan._replace(blocker="GitHub has not registered the last push yet. Look again in a moment")
+        return plan.replace(blocker="GitHub has not registered the last push yet. Look again in a moment")
     if pull.merge_state in {"dirty", "behind"}:
-        return plan._replace(blocker=f"#{pull.number} must be built on today's {pull.base}. Update it first")
+        return plan.replace(blocker=f"#{pull.number} must be built on today's {pull.base}. Update it first")
     if pull.state == DRAFT:
-        return plan._replace(step=PullRequestStep.MARK_READY)
+        return plan.replace(step=PullRequestStep.MARK_READY)
     return _plan_merge_on_github(plan, pull, allows_auto_merge=reply.allows_auto_merge)
 
 
@@ -229,15 +230,15 @@ def plan_clean_up_after_merge(
     pull = plan.pull
     if pull is None:
         return plan
-    plan = plan._replace(step=PullRequestStep.CLEAN_UP, base=pull.base or plan.base, push=None)
+    plan = plan.replace(step=PullRequestStep.CLEAN_UP, base=pull.base or plan.base, push=None)
     if plan.project_remote:
         tracking.fetch_base_branch(plan.checkout.top, plan.project_remote, plan.base)
     tracking.record_github_merge_in_ref(plan.checkout, pull)
     removal = _plan_local_merge(home, plan, occupants, clean=True)
     if removal.commit_subjects or removal.commits.reverted:
         problem = f"{removal.target} does not hold the work of #{pull.number}"
-        return plan._replace(blocker=f"{problem}: it has not been pulled yet, or was reverted or changed")
-    return plan._replace(removal=removal)
+        return plan.replace(blocker=f"{problem}: it has not been pulled yet, or was reverted or changed")
+    return plan.replace(removal=removal)
 
 
 def _plan_local_merge(
@@ -262,7 +263,7 @@ def _find_branch_checkout(folder: str, into: str) -> Checkout:
         raise RefusedError(
             f"{checkout.branch} has no base to merge into. Name another branch with sot-tui merge --into"
         )
-    return checkouts.aim_at_branch(checkout, into or checkout.base)._replace(base=checkout.base or into)
+    return checkouts.aim_at_branch(checkout, into or checkout.base).replace(base=checkout.base or into)
 
 
 def _strip_remote_prefix(branch: str, layout: remotes.RepositoryRemotes) -> str:
@@ -282,7 +283,7 @@ def _complete_plan_from_github_reply(
     pull = plan.pull
     top = plan.checkout.top
     if pull and pull.state == MERGED and matching.is_commit_in_pull_request(pull, checkout.head):
-        return plan._replace(step=PullRequestStep.CLEAN_UP)
+        return plan.replace(step=PullRequestStep.CLEAN_UP)
     existing = pull if pull and pull.is_open else None
 
     # Decide which branch goes where.
@@ -321,7 +322,7 @@ def _complete_plan_from_github_reply(
     # Branch names are reused. If other work has this name on the remote, push under a numbered one.
     if not existing and push.is_name_of_other_work(checkout, push_plan, base_tip):
         push_plan = push.plan_push(checkout, remote, _find_free_branch_name(branch, remote_refs), remote_refs, tips)
-    plan = plan._replace(
+    plan = plan.replace(
         base=base,
         push=push_plan,
         head_repository=remote.pushes_to or layout.project,
@@ -356,11 +357,11 @@ def _find_free_branch_name(branch: str, remote_refs: Iterable[str]) -> str:
 def _block_plan_for_empty_branch(plan: PullRequestPlan) -> PullRequestPlan:
     if plan.uncommitted.changed or plan.uncommitted.untracked:
         branch = plan.checkout.branch
-        return plan._replace(
+        return plan.replace(
             blocker=f"There is nothing to push until the work in {branch} is committed",
             fix_prompt=f"Please commit your work on {branch}, so that a pull request can be opened.",
         )
-    return plan._replace(blocker="There is nothing to open a pull request for")
+    return plan.replace(blocker="There is nothing to open a pull request for")
 
 
 def _block_dropped_commits(plan: PullRequestPlan) -> PullRequestPlan:
@@ -376,11 +377,11 @@ def _block_dropped_commits(plan: PullRequestPlan) -> PullRequestPlan:
     if rebase is None:  # the task below still has them, so a rebase onto that would change nothing
         listed = worktrees.join_names_with_limit(dropped, 3, "; ")
         blocker = f"{checkout.branch} would publish commits that were dropped: {listed}. Rebase {checkout.base} first"
-        return plan._replace(blocker=blocker, fix_prompt="")
-    return plan._replace(blocker=rebase.advice, fix_prompt=rebase.prompt)
+        return plan.replace(blocker=blocker, fix_prompt="")
+    return plan.replace(blocker=rebase.advice, fix_prompt=rebase.prompt)
 
 
-def _block_unsafe_push(plan: PullRequestPlan, push_plan: push.PushPlan) -> PullRequestPlan:
+def _block_unsafe_push(plan: PullRequestPlan, push_plan: PushPlan) -> PullRequestPlan:
     """Return `plan`, marked as blocked if its push would overwrite commits that the agent did not make."""
     is_foreign = plan.pull is not None and plan.pull.is_open and plan.pull.by_someone_else
     if not push_plan.replaced or (push_plan.may_replace and not is_foreign):
@@ -388,10 +389,10 @@ def _block_unsafe_push(plan: PullRequestPlan, push_plan: push.PushPlan) -> PullR
     remote = push_plan.remote
     branch = push_plan.branch
     if plan.step is PullRequestStep.OPEN:
-        return plan._replace(
+        return plan.replace(
             blocker=f"{remote} has other commits on {branch}, not this agent's. Rename the branch, or merge them"
         )
-    return plan._replace(
+    return plan.replace(
         blocker=f"{remote} has other commits on {branch}, which are not this agent's, so the push is not forced",
         fix_prompt=(
             f"Someone else's commits are on {branch} in {remote}. "
@@ -414,11 +415,11 @@ def _plan_for_branch_changed_after_merge(
     if git.run(top, "cat-file", "-e", merged.head).ok and not push.list_commits_in_range(
         top, [f"{merged.head}...{head}"], [base_tip], "--cherry-pick", "--right-only", "--no-merges"
     ):
-        return plan._replace(step=PullRequestStep.CLEAN_UP)  # it was only rebased, or merged with its base
+        return plan.replace(step=PullRequestStep.CLEAN_UP)  # it was only rebased, or merged with its base
     landed = [commit.id for commit in plan.commits if matching.is_commit_in_pull_request(merged, commit.id)]
     if not landed:
         return None
-    return plan._replace(
+    return plan.replace(
         blocker=f"#{merged.number} is merged. The commits since then must be rebased before they get a pull request",
         fix_prompt=(
             f"Pull request #{merged.number} has been merged, but your branch has newer commits. Please run `{fetch}` "
@@ -429,7 +430,7 @@ def _plan_for_branch_changed_after_merge(
 
 
 def _plan_for_open_pull_request(
-    plan: PullRequestPlan, pull: PullRequest, push_plan: push.PushPlan, fetch: str, *, allows_auto_merge: bool
+    plan: PullRequestPlan, pull: PullRequest, push_plan: PushPlan, fetch: str, *, allows_auto_merge: bool
 ) -> PullRequestPlan:
     """Return the next step for an open pull request: push what is new, or else mark it ready or merge it.
 
@@ -437,7 +438,7 @@ def _plan_for_open_pull_request(
     """
     if pull.queued:  # GitHub also refuses a push to its branch
         blocker = f"#{pull.number} is in GitHub's merge queue. Wait for it, or take it out there to change it"
-        return plan._replace(step=PullRequestStep.MERGE, blocker=blocker)
+        return plan.replace(step=PullRequestStep.MERGE, blocker=blocker)
     has_unpushed = not push_plan.remote_tip or push.list_commits_in_range(
         plan.checkout.top, [push_plan.head], [push_plan.remote_tip]
     )
@@ -445,13 +446,13 @@ def _plan_for_open_pull_request(
     if (has_unpushed or push_plan.may_replace) and not is_only_updated_there:
         is_rewritten = push_plan.replaced and not push_plan.only_adds
         step = PullRequestStep.FORCE_UPDATE if is_rewritten else PullRequestStep.UPDATE
-        return _block_unsafe_push(plan._replace(step=step), push_plan)
-    plan = plan._replace(step=PullRequestStep.MERGE)
+        return _block_unsafe_push(plan.replace(step=step), push_plan)
+    plan = plan.replace(step=PullRequestStep.MERGE)
     if pull.head != push_plan.remote_tip:
-        return plan._replace(blocker="GitHub has not registered the last push yet. Look again in a moment")
+        return plan.replace(blocker="GitHub has not registered the last push yet. Look again in a moment")
     if pull.merge_state in {"dirty", "behind"}:
         problem = "conflicts with" if pull.merge_state == "dirty" else "must be up to date with"
-        return plan._replace(
+        return plan.replace(
             blocker=f"#{pull.number} {problem} {plan.base}",
             fix_prompt=(
                 f"Pull request #{pull.number} {problem} {plan.base}. Please run `{fetch}` and `git merge FETCH_HEAD`, "
@@ -459,7 +460,7 @@ def _plan_for_open_pull_request(
             ),
         )
     if pull.state == DRAFT:
-        return plan._replace(step=PullRequestStep.MARK_READY)
+        return plan.replace(step=PullRequestStep.MARK_READY)
     return _plan_merge_on_github(plan, pull, allows_auto_merge=allows_auto_merge)
 
 
@@ -470,17 +471,17 @@ def _plan_merge_on_github(plan: PullRequestPlan, pull: PullRequest, *, allows_au
     plan is blocked.
     """
     if pull.auto_merge:
-        return plan._replace(blocker=f"Auto-merge is on: GitHub merges #{pull.number} when its requirements are met")
+        return plan.replace(blocker=f"Auto-merge is on: GitHub merges #{pull.number} when its requirements are met")
     if pull.merge_state != "blocked":
         return plan
     if allows_auto_merge:
-        return plan._replace(step=PullRequestStep.AUTO_MERGE)
+        return plan.replace(step=PullRequestStep.AUTO_MERGE)
     if pull.review == REVIEW_REQUIRED:
         missing = "a review"
     elif pull.running or pull.failed or pull.cancelled:
         missing = "its checks"
     else:
         missing = f"the rules of {plan.base}"
-    return plan._replace(
+    return plan.replace(
         blocker=f"#{pull.number} is waiting for {missing}, and the repository does not allow auto-merge"
     )

@@ -10,6 +10,7 @@ from collections.abc import Collection, Iterable
 from typing import NamedTuple
 
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.records import Record
 from sot_tui.git import checkout as checkouts, git, project, timed_process, worktrees
 from sot_tui.git.branches import refs
 from sot_tui.git.checkout import Checkout
@@ -28,7 +29,7 @@ _CREATES_COMMIT = re.compile(r"commit|cherry-pick|revert|am:|rebase.* \((?:rewor
 """Reflog messages that record a new commit, as opposed to a move to someone else's."""
 
 
-class CommitSummary(NamedTuple):
+class CommitSummary(Record):
     """A commit's id and the first line of its message."""
 
     id: str
@@ -45,7 +46,7 @@ class TargetRepositoryBranchTips(NamedTuple):
     all_tips: set[str]
 
 
-class PushPlan(NamedTuple):
+class PushPlan(Record):
     """What pushing one commit to one remote branch would do."""
 
     remote: str

@@ -6,9 +6,10 @@ page of each list, and a one-sentence note tells the user what was left out.
 
 import json
 from collections.abc import Collection, Iterator
-from typing import Any, NamedTuple
+from typing import Any
 
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.records import Record
 from sot_tui.git import gh
 from sot_tui.git.pulls.values import (
     APPROVED,
@@ -61,7 +62,7 @@ fragment pull on PullRequest {
 }"""
 
 
-class FeedbackItem(NamedTuple):
+class FeedbackItem(Record):
     """One failed check, review or comment thread. Its text is untrusted: other people wrote it."""
 
     id: str
@@ -76,7 +77,7 @@ class FeedbackItem(NamedTuple):
         return self.id.partition(":")[0]
 
 
-class GitHubReply(NamedTuple):
+class GitHubReply(Record):
     """The pull requests that one request returned, with the repository's merge settings."""
 
     pulls: tuple[PullRequest, ...]

@@ -6,10 +6,10 @@ counts as GitHub only if it is github.com, `GH_HOST` or one that gh is signed in
 
 import os
 import re
-from typing import NamedTuple
 
 from sot_tui.base import runner
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.records import Record
 from sot_tui.git import gh, git
 from sot_tui.git.pulls.values import GitHubRepository
 
@@ -26,7 +26,7 @@ class NotOnGitHubError(RefusedError):
     """The clone has no remote that gh can reach."""
 
 
-class GitRemote(NamedTuple):
+class GitRemote(Record):
     """A git remote, with the GitHub repositories behind its fetch and push URLs."""
 
     name: str
@@ -36,7 +36,7 @@ class GitRemote(NamedTuple):
     pushes_to: GitHubRepository | None
 
 
-class RepositoryRemotes(NamedTuple):
+class RepositoryRemotes(Record):
     """A clone's remotes, and the repository in which its pull requests are opened."""
 
     remotes: tuple[GitRemote, ...]

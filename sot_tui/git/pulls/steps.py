@@ -5,10 +5,10 @@ Only the commits that the user was shown are pushed or merged, and clean-up remo
 
 import re
 from contextlib import suppress
-from typing import NamedTuple
 lazy import hashlib
 
 from sot_tui.base.errors import RefusedError, SotError, describe_error
+from sot_tui.base.records import Record
 from sot_tui.git import gh, remove_worktree
 from sot_tui.git.branches.landed import SQUASHED_REFS
 from sot_tui.git.merges import cleanup, workbench
@@ -31,7 +31,7 @@ _GH_DECORATION = re.compile(r"^(?:X|GraphQL:|Message:) |, Locations: .*")
 """What gh puts around GitHub's error message, such as `GraphQL: ` or `, Locations: [...]`."""
 
 
-class PullRequestOptions(NamedTuple):
+class PullRequestOptions(Record):
     """What the user chose for a pull request's next step."""
 
     title: str = ""
@@ -95,14 +95,14 @@ def _validate_and_run_pull_request_step(
         if checking or not is_fresh:
             plan = plan_pull_request(context.home, shown.folder, context.list_occupants(), shown.into)
             if shown.removal and plan.removal and shown.removal.keep_reason:  # the caller may have its own reason
-                plan = plan._replace(removal=shown.removal)
+                plan = plan.replace(removal=shown.removal)
             if plan.blocker or compute_plan_fingerprint(plan) != compute_plan_fingerprint(shown):
                 raise RefusedError(plan.blocker or describe_outdated_plan(shown))
         context.raise_if_cancelled()
         return MergeResult(ok=True, message=_run_pull_request_step(context, plan, options))
     except MergeStoppedError as stopped:
         if stopped.result.failure is MergeFailureReason.CANCELLED:
-            return stopped.result._replace(message="Cancelled. Nothing was changed")
+            return stopped.result.replace(message="Cancelled. Nothing was changed")
         return stopped.result
     except push.PushRefusedError as refused:
         request = f"Pushing {shown.checkout.branch} was refused. Please fix the cause and commit. Do not push."
@@ -161,10 +161,10 @@ def _run_pull_request_step(context: MergeContext, plan: PullRequestPlan, options
         return _mark_ready_or_merge_pull_request(context, plan, pull, options)
     # The checks of the old commit no longer count. Everything else is corrected by the next poll.
     comments = tuple(item for item in pull.feedback if not item.startswith(FAILED_CHECK))
-    pushed = pull._replace(
+    pushed = pull.replace(
         head=plan.checkout.head, passed=0, running=0, cancelled=0, failed=(), merge_state="", feedback=comments
     )
-    tracker.cache_pushed_pull_request(plan.folder, plan.checkout, plan.project, pushed._replace(review=""))
+    tracker.cache_pushed_pull_request(plan.folder, plan.checkout, plan.project, pushed.replace(review=""))
     if plan.step is PullRequestStep.OPEN:
         kind = "draft pull request" if options.draft else "pull request"
         return f"Opened a {kind}: {pull.url}"
@@ -211,10 +211,10 @@ def _mark_ready_or_merge_pull_request(
             return f"Asked GitHub to merge pull request #{pull.number}. Its tasks are cleaned up once it has"
     status = PullRequestTracker(context.home).refresh_now(plan.folder, plan.checkout)
     if status.pull and status.pull.state == MERGED:  # even if gh's reply was lost
-        after = plan_clean_up_after_merge(context.home, plan._replace(pull=status.pull), context.list_occupants())
+        after = plan_clean_up_after_merge(context.home, plan.replace(pull=status.pull), context.list_occupants())
         return _remove_worktree_if_requested(
             context,
-            plan._replace(blocker=after.blocker),
+            plan.replace(blocker=after.blocker),
             options,
             f"Merged pull request #{pull.number} into {plan.base}",
         )

@@ -128,7 +128,7 @@ class PullRequestTracker:
         try:
             self.fetch_pull_request(checkout, remotes.read_repository_remotes(checkout.top))
         except SotError as error:
-            return status if isinstance(error, remotes.NotOnGitHubError) else status._replace(error=error.message)
+            return status if isinstance(error, remotes.NotOnGitHubError) else status.replace(error=error.message)
         return self.link_folder_to_pull_request(folder, checkout)
 
     def refresh_if_due(self, folder: str, checkout: Checkout, timeout: float = gh.TIMEOUT_S) -> PullRequestStatus:
@@ -154,7 +154,7 @@ class PullRequestTracker:
         with self.cache.edit_under_lock() as contents:
             cached = contents.repositories.get(checkout.common, CachedRepositoryPullRequests())
             others = (pull for pull in cached.pulls if pull.branch != checkout.branch)
-            contents.repositories[checkout.common] = cached._replace(
+            contents.repositories[checkout.common] = cached.replace(
                 pulls=(*pulls, *others), fetched_at=self._clock.now(), error=""
             )
 
@@ -173,7 +173,7 @@ class PullRequestTracker:
             contents.repositories[git_dir] = cached
             if seconds_until_next_poll(contents, cached.address, now):
                 return None
-            contents.repositories[git_dir] = cached._replace(polled_at=now)
+            contents.repositories[git_dir] = cached.replace(polled_at=now)
         return contents
 
     def poll_repository(self, git_dir: str, unlinked: Collection[Checkout] = (), timeout: float = gh.TIMEOUT_S) -> bool:
@@ -200,9 +200,7 @@ class PullRequestTracker:
             reply = query.fetch_pull_requests(cached.address, branches, numbers, timeout=timeout)
         except RefusedError as error:
             with self.cache.edit_under_lock() as contents:
-                contents.repositories[git_dir] = contents.repositories.get(git_dir, cached)._replace(
-                    error=error.message
-                )
+                contents.repositories[git_dir] = contents.repositories.get(git_dir, cached).replace(error=error.message)
         else:
             owners = (
                 layout.owners_of_push_repositories if layout else {pull.head_owner.lower() for pull in cached.pulls}
@@ -219,9 +217,7 @@ class PullRequestTracker:
                 contents.repositories.get(checkout.common, CachedRepositoryPullRequests()), project
             )
             others = (other for other in cached.pulls if other.number != pull.number)
-            contents.repositories[checkout.common] = cached._replace(
-                pulls=(pull, *others), fetched_at=self._clock.now()
-            )
+            contents.repositories[checkout.common] = cached.replace(pulls=(pull, *others), fetched_at=self._clock.now())
             contents.links[folder] = FolderPullRequestLink(checkout.common, pull.number, checkout.head)
 
     def _cache_github_reply(
@@ -243,10 +239,10 @@ class PullRequestTracker:
             known = {pull.number: pull for pull in cached.pulls}
             fetched = [_carry_over_history(pull, known.get(pull.number), now) for pull in fetched]
             kept = {number: pull for number, pull in known.items() if number not in asked}
-            pulls = sorted((kept | {pull.number: pull for pull in fetched}).values(), reverse=True)
+            pulls = sorted((kept | {pull.number: pull for pull in fetched}).values(), key=lambda pull: -pull.number)
             linked = contents.list_followed_numbers(git_dir)
             linked |= {pull.number for pull in (*fetched, *pulls[:_MAX_UNLINKED_PULLS])}
-            contents.repositories[git_dir] = cached._replace(
+            contents.repositories[git_dir] = cached.replace(
                 fetched_at=now,
                 error=reply.omitted,
                 allowance_left=reply.allowance_left,
@@ -270,9 +266,9 @@ def _get_cache_entry_for_repository(
     """Return `cached` if it holds pull requests of the GitHub repository `address`, or else a new, empty entry."""
     is_same = not cached.address.host or cached.address.is_same_as(address)
     if is_same:
-        return cached._replace(address=address)
+        return cached.replace(address=address)
     # Git alone still tells when a combined request has landed, but its number means nothing there.
-    return CachedRepositoryPullRequests(address, combined=tuple(item._replace(number=0) for item in cached.combined))
+    return CachedRepositoryPullRequests(address, combined=tuple(item.replace(number=0) for item in cached.combined))
 
 
 def _carry_over_history(pull: PullRequest, previous: PullRequest | None, now: float) -> PullRequest:
@@ -281,17 +277,17 @@ def _carry_over_history(pull: PullRequest, previous: PullRequest | None, now: fl
     Returns the fresh pull request, with `feedback_at` set to `now` if it has new feedback.
     """
     if previous is None:
-        return pull._replace(feedback_at=now)
+        return pull.replace(feedback_at=now)
     if previous.state == MERGED and pull.state != MERGED:  # a slower request has brought an older answer
         return previous
-    pull = pull._replace(former_commits=previous.former_commits)
+    pull = pull.replace(former_commits=previous.former_commits)
     if previous.head and not matching.is_commit_in_pull_request(pull, previous.head):
         # Its last commit may have been the forge's own merge, so the first one is kept too.
         former = dict.fromkeys((*previous.former_commits, *previous.commits[:1], previous.head))
-        pull = pull._replace(former_commits=tuple(former))
+        pull = pull.replace(former_commits=tuple(former))
     has_news = not set(pull.feedback) <= set(previous.feedback)
     handled = tuple(item for item in previous.handled if item in pull.feedback)
-    return pull._replace(handled=handled, feedback_at=now if has_news else previous.feedback_at)
+    return pull.replace(handled=handled, feedback_at=now if has_news else previous.feedback_at)
 
 
 def record_github_merge_in_ref(checkout: Checkout, pull: PullRequest) -> None:

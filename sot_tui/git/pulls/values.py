@@ -1,8 +1,7 @@
 """Immutable descriptions of pull requests and GitHub repositories. All text from a forge is untrusted."""
 
-from typing import NamedTuple
-
 from sot_tui.agents.sessions.turn_mark import TurnMark
+from sot_tui.base.records import Record
 
 OPEN = "open"
 DRAFT = "draft"
@@ -17,7 +16,7 @@ COMMENT = "comment"
 """The kinds of feedback. A feedback id is a kind, a colon and GitHub's id for the item."""
 
 
-class GitHubRepository(NamedTuple):
+class GitHubRepository(Record):
     """The address of a repository on github.com or on a GitHub Enterprise server."""
 
     host: str = ""
@@ -38,7 +37,7 @@ class GitHubRepository(NamedTuple):
         return self.gh_repo_option_value.lower() == other.gh_repo_option_value.lower()
 
 
-class PullRequest(NamedTuple):
+class PullRequest(Record):
     """A pull request with the results of its checks and reviews."""
 
     number: int
@@ -99,7 +98,7 @@ class PullRequest(NamedTuple):
         )
 
 
-class CombinedTask(NamedTuple):
+class CombinedTask(Record):
     """A task as it was sent in a combined pull request, with what its clean-up may remove."""
 
     folder: str
@@ -119,7 +118,7 @@ class CombinedTask(NamedTuple):
     turn: TurnMark | None = None
 
 
-class CombinedRequest(NamedTuple):
+class CombinedRequest(Record):
     """A branch on a forge that holds the checked result of one or more tasks, until that is merged or given up."""
 
     repository: str
@@ -148,7 +147,7 @@ class CombinedRequest(NamedTuple):
         return self.upstream_name.removeprefix(f"{self.upstream_remote}/")
 
 
-class RequestEnd(NamedTuple):
+class RequestEnd(Record):
     """How a combined pull request has ended."""
 
     branch: str
@@ -160,7 +159,7 @@ class RequestEnd(NamedTuple):
     """The folders of the tasks whose work was not found in the upstream."""
 
 
-class ReturnedTask(NamedTuple):
+class ReturnedTask(Record):
     """A task whose combined request is over, although its work was not found in the upstream."""
 
     folder: str
@@ -170,7 +169,7 @@ class ReturnedTask(NamedTuple):
     turn: TurnMark | None = None
 
 
-class CombinedRequestPart(NamedTuple):
+class CombinedRequestPart(Record):
     """What one task's line needs to know about the combined pull request that holds it."""
 
     branch: str
@@ -182,7 +181,7 @@ class CombinedRequestPart(NamedTuple):
     turn: TurnMark | None = None
 
 
-class PullRequestStatus(NamedTuple):
+class PullRequestStatus(Record):
     """The pull request of one agent's folder as last fetched, with the error if the latest fetch failed."""
 
     pull: PullRequest | None = None

@@ -10,7 +10,7 @@ import os
 import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import closing, suppress
-from typing import Any, BinaryIO, NamedTuple
+from typing import Any, BinaryIO
 lazy import shutil
 lazy import signal
 lazy import subprocess
@@ -21,6 +21,7 @@ from sot_tui.agents.project_rules import AgentInProject, DeniedFiles
 from sot_tui.agents.reviewers import REVIEWERS, ReviewerStart
 from sot_tui.base import runner
 from sot_tui.base.errors import RefusedError, SotError, describe_error
+from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line, sanitize_lines
 from sot_tui.git import diff, summary
 from sot_tui.git.project_environment import find_checkout_above
@@ -134,7 +135,7 @@ def _clean_text(text: str) -> str:
     return text if len(text) <= MAX_FINDING_CHARS else f"{text[:MAX_FINDING_CHARS]}… (cut)"
 
 
-class ReviewTask(NamedTuple):
+class ReviewTask(Record):
     """What a review's worker is given: the folder to review, and the reviewing agent's key and program."""
 
     folder: str
@@ -152,7 +153,7 @@ class ReviewTask(NamedTuple):
     """What the author wants the reviewer to look at."""
 
 
-class ReviewResult(NamedTuple):
+class ReviewResult(Record):
     """A review's comments, or in `error` why there are none. `version` identifies the work that was reviewed."""
 
     comments: tuple[ReviewComment, ...] = ()

@@ -10,10 +10,13 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
+from msgspec.structs import asdict
+
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError, UnreadableError
 from sot_tui.base.json_file import JsonFile, stored_as
+from sot_tui.base.records import Record
 from sot_tui.base.text import short_hash
 from sot_tui.git import git
 from sot_tui.git.outcomes.folder_ids import ensure_folder_id, read_folder_id
@@ -33,7 +36,7 @@ class StoredComments(NamedTuple):
     damaged_paths: tuple[str, ...] = ()
 
 
-class _WorktreeIdentity(NamedTuple):
+class _WorktreeIdentity(Record):
     """Tells a worktree from an earlier or later one at the same path.
 
     It records the modification time of a file that git writes only when it creates a worktree. A backup or a restore
@@ -101,7 +104,7 @@ class ReviewStore:
             path = f"{self._review_folder}/{name}"
             comment = _read_record(path, ReviewComment)
             if comment and comment.text:  # one without text is never stored
-                comments.append(comment._replace(id=name.removesuffix(".json")))
+                comments.append(comment.replace(id=name.removesuffix(".json")))
             else:
                 damaged_paths.append(path)
         return StoredComments(tuple(comments), tuple(damaged_paths))
@@ -123,7 +126,7 @@ class ReviewStore:
         """Save a reviewer's comments in place of the earlier ones that the user has neither kept nor edited."""
         earlier = self.load_comments().comments
         for number, comment in enumerate(comments, time.time_ns()):
-            self.save_comment(comment._replace(id=str(number)))
+            self.save_comment(comment.replace(id=str(number)))
         for comment in earlier:
             if comment.is_undecided:
                 self._remove_review_file(f"{comment.id}.json")
@@ -138,7 +141,7 @@ class ReviewStore:
         if not (comment.id.isascii() and comment.id.isdecimal()):
             raise RefusedError("a comment's id must be a number")
         if comment.text.strip():
-            self._write_review_file(f"{comment.id}.json", comment._asdict())
+            self._write_review_file(f"{comment.id}.json", asdict(comment))
         else:
             self._remove_review_file(f"{comment.id}.json")
 
@@ -147,7 +150,7 @@ class ReviewStore:
 
     def save_last_reviewed_version(self, version: ReviewedVersion) -> None:
         """Record what the user has looked at, so that the next review can show only what is new."""
-        self._write_review_file(_SEEN, version._asdict())
+        self._write_review_file(_SEEN, asdict(version))
 
     def load_viewed_marks(self) -> tuple[str, ...]:
         """Return the fingerprints of the file changes that the user has marked as viewed, oldest first."""
@@ -178,9 +181,9 @@ class ReviewStore:
         stamp = None if os.path.exists(path) else self._identify_current_worktree()
         if stamp and stamp.marker.endswith("/commondir"):
             with suppress(OSError):
-                stamp = stamp._replace(worktree_id=ensure_folder_id(os.path.dirname(stamp.marker)))
+                stamp = stamp.replace(worktree_id=ensure_folder_id(os.path.dirname(stamp.marker)))
         if stamp:
-            JsonFile(self._disk, path).write(stamp._asdict())
+            JsonFile(self._disk, path).write(asdict(stamp))
         JsonFile(self._disk, f"{self._review_folder}/{name}").write(fields)
 
     def _remove_review_file(self, name: str) -> None:

@@ -1,8 +1,8 @@
 """The data types of a code review, which are sent between a dashboard and the engine that runs git."""
 
 from enum import Enum
-from typing import NamedTuple
 
+from sot_tui.base.records import Record
 from sot_tui.git.status import ChangedFile
 
 
@@ -14,7 +14,7 @@ class DiffRange(Enum):
     UNCOMMITTED = 2
 
 
-class ReviewComment(NamedTuple):
+class ReviewComment(Record):
     """A review comment on a range of lines in a diff."""
 
     id: str = ""
@@ -51,8 +51,13 @@ class ReviewComment(NamedTuple):
         span = f"line {self.first}" if self.first == self.last else f"lines {self.first}-{self.last}"
         return f"removed {span}" if self.removed else span
 
+    @property
+    def place(self) -> tuple[str, int, int, bool]:
+        """The file, the lines and the side of the diff that it is about."""
+        return (self.path, self.first, self.last, self.removed)
 
-class ReviewedVersion(NamedTuple):
+
+class ReviewedVersion(Record):
     """A version of a checkout that the user has looked at, or is looking at."""
 
     tree: str = ""
@@ -62,7 +67,7 @@ class ReviewedVersion(NamedTuple):
     at: float = 0.0
 
 
-class FileDiff(NamedTuple):
+class FileDiff(Record):
     """One changed file in a code review, with its patch."""
 
     file: ChangedFile
@@ -74,7 +79,7 @@ class FileDiff(NamedTuple):
     had_conflict: bool = False
 
 
-class ReviewDiff(NamedTuple):
+class ReviewDiff(Record):
     """The changed files that one view of a code review shows."""
 
     files: tuple[FileDiff, ...] = ()

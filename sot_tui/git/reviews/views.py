@@ -49,13 +49,13 @@ def build_review_diff(
     generated = classify_generated_files(reader, [entry.file.path for entry in result.files])
     since_base = {file.path: file for file in snapshot.files}
     files = (
-        entry._replace(
+        entry.replace(
             fingerprint=_fingerprint_file_change(since_base.get(entry.file.path, entry.file)),
             generated="" if entry.had_conflict else generated.get(entry.file.path, ""),
         )
         for entry in result.files
     )
-    return result._replace(files=tuple(sorted(files, key=_rank_for_reading)))
+    return result.replace(files=tuple(sorted(files, key=_rank_for_reading)))
 
 
 def _rank_for_reading(entry: FileDiff) -> tuple[bool, ...]:
@@ -109,9 +109,9 @@ def _build_diff_excluding_base_changes(reader: GitReader, snapshot: GitSnapshot,
             by_path |= {entry.file.path: entry for entry in entries if entry.file.path in missing}
     base_label, seen_label = expected.marker_labels
     for path in by_path.keys() & expected.conflicts:
-        file, patches, *_ = by_path[path]
+        file, patches = by_path[path].file, by_path[path].patches
         by_path[path] = FileDiff(
-            file._replace(note=", ".join(filter(None, (file.note, "had a conflict")))),
+            file.replace(note=", ".join(filter(None, (file.note, "had a conflict")))),
             tuple(patch.replace(base_label, snapshot.base).replace(seen_label, "what you saw") for patch in patches),
             had_conflict=True,
         )

@@ -10,11 +10,11 @@ import shlex
 import sys
 from collections.abc import Mapping
 from contextlib import suppress
-from typing import NamedTuple
 lazy from tempfile import NamedTemporaryFile, TemporaryDirectory
 
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
+from sot_tui.base.records import Record
 from sot_tui.git.shell import running
 from sot_tui.git.shell.running import END, PART, PRINT_ENVIRONMENT, UserShell
 
@@ -31,7 +31,7 @@ _ONLY_ENDS_BLOCKS = r"\s*(?:fi|esac|end|else|return.*|[})]|[^\s()]+\)|(?:case|el
 _NEEDS_SHELL = r"\b(?:read|select|fzf|umask|ulimit|trap|cd)\b|\$\{?[1#]|\$argv\[|count \$argv"
 
 
-class AgentCall(NamedTuple):
+class AgentCall(Record):
     """What typing an agent's name comes to. The default is the plain program."""
 
     environ: dict[str, str]
@@ -73,11 +73,11 @@ def try_agent_call(name: str, definition: str, environ: dict[str, str]) -> Agent
         variables = {key: value for key, value in environ.items() if not running.is_variable_name(key)}
         variables |= {key: value for key, value in seen.items() if running.is_variable_name(key)}
         arguments = (word for word in os.fsdecode(parts[1]).split("\0")[:-1] if word != _TRIAL)
-        call = call._replace(environ=variables, arguments=tuple(arguments))
+        call = call.replace(environ=variables, arguments=tuple(arguments))
     if call.is_wrapped or needs_shell:
         start = shlex.join((sys.executable, "-E", "-P", "-m", running.__name__, name))
         _write_program(f"{scripts}/{name}", f'#!/bin/sh\nexec {start} "$@"\n')
-        call = call._replace(script=f"{scripts}/{name}")
+        call = call.replace(script=f"{scripts}/{name}")
     return call
 
 

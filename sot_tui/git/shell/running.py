@@ -11,12 +11,12 @@ import sys
 import time
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from typing import NamedTuple
 lazy import select
 lazy import signal
 lazy import subprocess
 
 from sot_tui.base import paths, runner
+from sot_tui.base.records import Record
 
 TIME_LIMIT_SECS = 8.0
 SHELL_VARIABLE = "_SOT_SHELL"
@@ -39,7 +39,7 @@ _OUTPUT_LIMIT = 1 << 22
 _HIDE_STREAMS = 'exec "$@" 7<&0 8>&1 9>&2 </dev/null >/dev/null 2>&1'
 
 
-class _Dialect(NamedTuple):
+class _Dialect(Record):
     """The snippets of shell code that differ between bash, zsh and fish. `{0}` stands for a command's name."""
 
     files: tuple[str, ...]

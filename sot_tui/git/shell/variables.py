@@ -10,11 +10,11 @@ import time
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from itertools import takewhile
-from typing import NamedTuple
 lazy from concurrent.futures import ThreadPoolExecutor
 
 from sot_tui.agents import catalog
 from sot_tui.base import paths, processes, runner
+from sot_tui.base.records import Record
 from sot_tui.git import project_environment
 from sot_tui.git.shell import running
 from sot_tui.git.shell.running import (
@@ -37,7 +37,7 @@ _NODE_FILES = (".nvmrc", ".node-version")
 _VERSION_FILES = (*_NODE_FILES, ".tool-versions", ".ruby-version", ".python-version", "mise.toml", ".mise.toml")
 
 
-class ShellVariables(NamedTuple):
+class ShellVariables(Record):
     environ: dict[str, str]
     notes: tuple[str, ...] = ()
     """What could not be honoured, for the user."""

@@ -96,7 +96,7 @@ class _Move:
                 if may_be_code and os.path.isfile(file):
                     text = _read_script(file)
                     scripts[path] = text
-                    waiting.append(command._replace(value=text))
+                    waiting.append(command.replace(value=text))
         return scripts
 
     def _iter_changes_to_modules(self, code: str) -> Iterator[str]:

@@ -15,9 +15,9 @@ import re
 import shlex
 from collections.abc import Iterable
 from contextlib import suppress
-from typing import NamedTuple
 
 from sot_tui.base.disk import Disk
+from sot_tui.base.records import Record
 from sot_tui.git import git
 from sot_tui.git.untrusted.runnable_files import normalize_name
 
@@ -34,7 +34,7 @@ _RUN_BY_USER = re.compile(
 _MAX_LINKS = 40
 
 
-class GitSetting(NamedTuple):
+class GitSetting(Record):
     file: str
     """Empty if it comes from the environment."""
     key: str

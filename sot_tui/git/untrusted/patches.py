@@ -35,12 +35,12 @@ def read_file_diffs(project: str, old: str, new: str, runnable: Collection[str])
         entry = FileDiff(file, patches[file.path])
         if file.added is None and max(sizes.get(blob, 0) for blob in file.blobs) <= _MAX_TEXT_BYTES:
             change = modes[file.path]
-            as_text = _compare_as_text(reader, old, new, file._replace(note=_describe_mode(change)))
+            as_text = _compare_as_text(reader, old, new, file.replace(note=_describe_mode(change)))
             if file.path in runnable or change.mode == trees.EXECUTABLE_MODE or _is_mostly_text(as_text):
                 entry = as_text
         length = sum(map(len, entry.patches))
         if length > chars_left:
-            entry = entry._replace(patches=())
+            entry = entry.replace(patches=())
         else:
             chars_left -= length
         entries.append(entry)
@@ -54,7 +54,7 @@ def _compare_as_text(reader: GitReader, old: str, new: str, file: ChangedFile) -
     bodies = (part.partition("\n@@ ")[2] for part in output.removesuffix("\n").split("\ndiff --git "))
     patches = tuple(f"@@ {body}\n" for body in bodies if body)
     text = "".join(patches)
-    return FileDiff(file._replace(added=text.count("\n+"), removed=text.count("\n-")), patches)
+    return FileDiff(file.replace(added=text.count("\n+"), removed=text.count("\n-")), patches)
 
 
 def _describe_mode(change: inspection.ChangedPath) -> str:

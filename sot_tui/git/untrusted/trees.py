@@ -3,9 +3,9 @@
 import os
 import re
 from collections.abc import Iterable
-from typing import NamedTuple
 
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.records import Record
 from sot_tui.git import git
 from sot_tui.git.untrusted.runnable_files import normalize_name
 
@@ -14,7 +14,7 @@ EXECUTABLE_MODE = "100755"
 FILE_MODES = frozenset({"100644", EXECUTABLE_MODE})
 
 
-class TreeEntry(NamedTuple):
+class TreeEntry(Record):
     mode: str
     id: str
     path: str

@@ -6,13 +6,13 @@ An agent can write git's settings, so an approval is stored outside the reposito
 import os
 from collections.abc import Callable, Iterable
 from contextlib import suppress
-from typing import NamedTuple
 lazy import hashlib
 lazy import select
 
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
 
 HOW_TO_ANSWER = "press = in the dashboard"
@@ -21,7 +21,7 @@ _EACH_TURN = "\0each turn"
 """No command contains a NUL."""
 
 
-class ProjectCommand(NamedTuple):
+class ProjectCommand(Record):
     """A command from the settings of the repository with the shared git folder `common`."""
 
     common: str

@@ -3,8 +3,9 @@
 import os
 import re
 from collections.abc import Iterator
-from typing import Any, NamedTuple
+from typing import Any
 
+from sot_tui.base.records import Record
 from sot_tui.git.checks.steps import SIMPLE_COMMAND, StepKind, classify_step
 from sot_tui.git.working_copy.scripts import join_folder
 lazy from sot_tui.git.working_copy.toolchains import ProjectFolder
@@ -35,7 +36,7 @@ _CARRIED_VARIABLE = re.compile(r"(?:DJANGO_SETTINGS_MODULE|(?:NODE|APP|FLASK)_EN
 """The CI variables that are copied into a test command. Any other could point at one of the user's services."""
 
 
-class ProjectStep(NamedTuple):
+class ProjectStep(Record):
     """A command from the project's files, with the folder in which it runs and what it is for, if that is known."""
 
     source: str
@@ -45,7 +46,7 @@ class ProjectStep(NamedTuple):
     kind: StepKind | None
 
 
-class CiSteps(NamedTuple):
+class CiSteps(Record):
     """What was found in the CI files. `unread` names the files, includes and actions that could not be interpreted."""
 
     steps: list[ProjectStep]

@@ -10,9 +10,9 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from fnmatch import fnmatchcase
 from itertools import islice
-from typing import NamedTuple
 lazy import hashlib
 
+from sot_tui.base.records import Record
 from sot_tui.git import git, project
 
 RECORD_FILE = "sot-tui-brought"
@@ -113,7 +113,7 @@ def find_files_blocking_removal(top: str, ignored: Sequence[str]) -> tuple[str, 
     return tuple(names)
 
 
-class UntrackedFiles(NamedTuple):
+class UntrackedFiles(Record):
     """A checkout's untracked files, divided into those that are work and those that may be deleted."""
 
     work: list[str]

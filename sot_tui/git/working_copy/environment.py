@@ -11,9 +11,9 @@ import os
 import re
 from collections.abc import Mapping
 from itertools import takewhile
-from typing import NamedTuple
 
 from sot_tui.agents import catalog
+from sot_tui.base.records import Record
 from sot_tui.base.text import short_hash
 from sot_tui.git import git, project_environment, worktrees
 from sot_tui.git.confinement import marks
@@ -33,7 +33,7 @@ _UV_ENVIRONMENT = "UV_PROJECT_ENVIRONMENT"
 """With an absolute path in it, checkouts overwrite and run each other's installs."""
 
 
-class WorkingCopy(NamedTuple):
+class WorkingCopy(Record):
     """A linked or scratch worktree, and the checkouts whose code it must not run."""
 
     top: str
@@ -186,4 +186,4 @@ def find_working_copy(folder: str) -> WorkingCopy | None:
     git_folder = worktrees.read_gitdir_from_dot_git_file(top) if top else ""
     if not git_folder or not os.path.exists(f"{git_folder}/commondir"):
         return None
-    return describe_working_copy(git.find_repository(top), top, git_folder)._replace(is_sandboxed=marks.is_marked(top))
+    return describe_working_copy(git.find_repository(top), top, git_folder).replace(is_sandboxed=marks.is_marked(top))

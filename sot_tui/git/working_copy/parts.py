@@ -2,8 +2,8 @@
 
 import os
 import re
-from typing import NamedTuple
 
+from sot_tui.base.records import Record
 from sot_tui.git.working_copy.toolchains import LANGUAGES, TOOLCHAINS, ProjectFolder, ProposedCommands
 
 _TOP_FOLDER = "the project's folder"
@@ -15,7 +15,7 @@ _NOT_PARTS = re.compile(
 _OWN_ENVIRONMENT = ".venv/bin/"
 
 
-class ProjectPart(NamedTuple):
+class ProjectPart(Record):
     """A folder with a manifest of one language."""
 
     folder: str
@@ -63,7 +63,7 @@ def _share_environment(root: ProjectFolder, inner: ProjectPart, parts: list[Proj
             shared = f"{os.path.relpath(outer.folder or '.', inner.folder)}/{_OWN_ENVIRONMENT}"
             texts = (setup.partition(" && ")[2], check, install)
             setup, check, install = (text.replace(_OWN_ENVIRONMENT, shared, 1) for text in texts)
-            return inner._replace(commands=ProposedCommands(setup, check, install=install))
+            return inner.replace(commands=ProposedCommands(setup, check, install=install))
     return inner
 
 

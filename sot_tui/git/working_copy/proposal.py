@@ -9,9 +9,9 @@ import re
 import shlex
 from collections.abc import Iterator
 from itertools import groupby
-from typing import NamedTuple
 lazy import shutil
 
+from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
 from sot_tui.git.checks.steps import StepKind, classify_step, strip_wrappers
 from sot_tui.git.working_copy.ci_files import ProjectStep, read_ci_steps
@@ -43,7 +43,7 @@ _NOTHING_NEW = {"pip", "setuptools", "wheel", "uv", "poetry", "-U", "--upgrade",
 _PRE_COMMIT = ".pre-commit-config.yaml"
 
 
-class Proposal(NamedTuple):
+class Proposal(Record):
     """The proposed set-up and check commands, notes on what was left out, and further steps that the user can add."""
 
     setup: str
@@ -180,7 +180,7 @@ def _runs_tests_of(root: ProjectFolder, step: ProjectStep, part: ProjectPart) ->
         return False
     if part.language == "JavaScript" and part.commands.check:
         # Other programs run JavaScript too, so only a call of the manifest's own script replaces it.
-        return _is_covered(root, step._replace(folder=part.folder, command=part.commands.check), [step])
+        return _is_covered(root, step.replace(folder=part.folder, command=part.commands.check), [step])
     text = _expand_step(root, step)
     is_there = part.folder == step.folder or bool(part.folder and part.folder in text)
     return is_there and bool(re.search(rf"(?i)\b(?:{LANGUAGES[part.language].test_words})\b", text))
@@ -238,7 +238,7 @@ def _make_offers(root: ProjectFolder, parts: list[ProjectPart], steps: list[Proj
     for step in steps:
         adapted = _adapt_to_environment(step, parts)
         if adapted:
-            command = _join_steps([step._replace(command=adapted)])
+            command = _join_steps([step.replace(command=adapted)])
             setting = "setup" if step.kind in _SETUP_KINDS else "check"
             scripts = tuple(script.describe() for script in list_scripts(root, command))
             offers.setdefault(command, OfferedStep(command, setting, os.path.basename(step.source), scripts))

@@ -5,6 +5,8 @@ import re
 import shlex
 from typing import NamedTuple
 
+from msgspec.structs import asdict, astuple
+
 from sot_tui.base.errors import RefusedError
 from sot_tui.git import git, ignored_files, project, worktrees
 from sot_tui.git.working_copy import approval, databases, disposable, setup_command
@@ -61,7 +63,7 @@ def read_question(folder: str, *, only_if_due: bool = False) -> ProjectQuestion:
         local_files = _list_local_files(top)
         guesses = {"copy": _propose_files(top, local_files), "setup": proposal.setup, "check": proposal.check}
         # Only a setting that was never stored is proposed. A stored empty value means that the user wants none.
-        proposed = current._replace(**{key: value for key, value in guesses.items() if f"sot-tui.{key}" not in stored})
+        proposed = current.replace(**{key: value for key, value in guesses.items() if f"sot-tui.{key}" not in stored})
         patterns = (
             ignored_files.list_copy_patterns(top) if proposed.copy == current.copy else shlex.split(proposed.copy)
         )
@@ -125,11 +127,11 @@ def save_answer(
             shlex.split(answer.copy)
         except ValueError as error:
             raise RefusedError(f"Check the files to copy: {error}") from error
-        if "\0" in "".join(answer):
+        if "\0" in "".join(astuple(answer)):
             raise RefusedError("A setting cannot contain a NUL character")
         before = read_question(top)
-        proposed = before.proposed._asdict()
-        for key, value in answer._asdict().items():
+        proposed = asdict(before.proposed)
+        for key, value in asdict(answer).items():
             if value.strip() or proposed[key]:  # an empty value overrides a global one, and is not proposed again
                 git.read_output(top, "config", "--local", "--replace-all", "--", f"sot-tui.{key}", value.strip())
         for worktree in worktrees.list_created_worktrees(top):
@@ -154,8 +156,8 @@ def list_missing_settings(question: ProjectQuestion) -> list[MissingSetting]:
         "setup": "no set-up installs the dependencies in its worktrees",
         "check": "its merges are not checked",
     }
-    proposed = question.proposed._asdict()
-    current = question.current._asdict()
+    proposed = asdict(question.proposed)
+    current = asdict(question.current)
     return [
         MissingSetting(problem, shlex.join(["git", "config", f"sot-tui.{key}", proposed[key]]))
         for key, problem in problems.items()

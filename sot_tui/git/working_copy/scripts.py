@@ -6,9 +6,9 @@ It only reads text, so it misses what is computed or included. Nothing is run, a
 import os
 import re
 from collections.abc import Iterator
-from typing import NamedTuple
 lazy from fnmatch import fnmatchcase
 
+from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
 from sot_tui.git.checks.steps import SIMPLE_COMMAND, StepKind, classify_step, strip_wrappers
 lazy from sot_tui.git.working_copy.toolchains import ProjectFolder
@@ -35,7 +35,7 @@ _MAX_SCRIPTS = 100
 _SHOWN_CHARS = 400
 
 
-class Script(NamedTuple):
+class Script(Record):
     """The text of a named task or script, or of a whole script file."""
 
     source: str

@@ -13,12 +13,12 @@ state root, because an agent that could write to it could have a hook of its own
 import os
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
-from typing import NamedTuple
 
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import SotError, describe_error
 from sot_tui.base.json_file import JsonFile, stored_as
 from sot_tui.base.json_values import encode_value
+from sot_tui.base.records import Record
 from sot_tui.base.text import short_hash
 from sot_tui.git import git, side_folders
 from sot_tui.git.working_copy import shared_git
@@ -28,14 +28,14 @@ from sot_tui.git.worktrees import join_names_with_limit
 _MAX_NAMED = 3
 
 
-class _StoredValue(NamedTuple):
+class _StoredValue(Record):
     path: str
     setting: str
     data: str
     mode: int
 
 
-class _StoredRecord(NamedTuple):
+class _StoredRecord(Record):
     unfinished: tuple[str, ...] = ()
     earlier: tuple[_StoredValue, ...] = ()
     added: tuple[_StoredValue, ...] = ()

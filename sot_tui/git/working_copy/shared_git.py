@@ -11,9 +11,9 @@ import os
 import re
 import stat
 from contextlib import suppress
-from typing import NamedTuple
 
 from sot_tui.base.disk import Disk
+from sot_tui.base.records import Record
 from sot_tui.git import git
 
 _MAX_HOOK_BYTES = 1 << 18
@@ -24,7 +24,7 @@ _LISTS_OF_REPOSITORIES = frozenset({"safe.directory", "maintenance.repo"})
 """These settings name a worktree for its own sake, and no other checkout depends on them."""
 
 
-class SharedPlace(NamedTuple):
+class SharedPlace(Record):
     """A hook's file, or a setting in a config file."""
 
     path: str
@@ -35,7 +35,7 @@ class SharedPlace(NamedTuple):
         return f"the git setting {self.setting}" if self.setting else f"the git hook {os.path.basename(self.path)}"
 
 
-class SharedValue(NamedTuple):
+class SharedValue(Record):
     """What is in a `SharedPlace`."""
 
     data: bytes

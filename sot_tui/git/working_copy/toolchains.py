@@ -11,6 +11,7 @@ lazy import tomllib
 
 lazy import yaml
 
+from sot_tui.base.records import Record
 from sot_tui.base.text_encoding import decode_text
 from sot_tui.git import git
 
@@ -22,7 +23,7 @@ _PYTHON_TEST = re.compile(r"(?:^|/)(?:test_[^/]*|[^/]*_test|tests)\.py$")
 """A Python test file, such as `test_app.py` or `shop/tests.py`."""
 
 
-class ProjectFolder(NamedTuple):
+class ProjectFolder(Record):
     """A project's top folder, or a part such as `frontend`."""
 
     path: str
@@ -35,7 +36,7 @@ class ProjectFolder(NamedTuple):
         if not part:
             return self
         files = frozenset(name.removeprefix(f"{part}/") for name in self.files if name.startswith(f"{part}/"))
-        return self._replace(path=f"{self.path}/{part}", files=files)
+        return self.replace(path=f"{self.path}/{part}", files=files)
 
     def read(self, name: str) -> str:
         """Return a tracked file's text. Return "" if it is not tracked or cannot be read."""
@@ -103,7 +104,7 @@ def _parse_yaml(text: str) -> Any:
         raise ValueError from error
 
 
-class Language(NamedTuple):
+class Language(Record):
     """How to recognize a language's code. `suffixes` are its file extensions, separated by spaces."""
 
     suffixes: str
@@ -138,7 +139,7 @@ class ProposedCommands(NamedTuple):
     """The command that adds packages to the folder's Python environment."""
 
 
-class Toolchain(NamedTuple):
+class Toolchain(Record):
     """One package manager: how to recognize it, what to propose for it, and how to regenerate its lock files."""
 
     language: str

@@ -1,13 +1,14 @@
 """The question about a project and its answer, as they are sent between a dashboard and the engine."""
 
-from typing import NamedTuple
+from msgspec.structs import asdict
 
+from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
 
 _AND = " && "
 
 
-class ProjectRecipe(NamedTuple):
+class ProjectRecipe(Record):
     """How a project's worktrees are prepared, checked and taken down. Each field is the git setting `sot-tui.NAME`."""
 
     copy: str = ""
@@ -16,7 +17,7 @@ class ProjectRecipe(NamedTuple):
     teardown: str = ""
 
 
-class OfferedStep(NamedTuple):
+class OfferedStep(Record):
     """A command that the user can add to the set-up or the check, such as one that CI runs on every push."""
 
     command: str
@@ -37,7 +38,7 @@ class OfferedStep(NamedTuple):
         return chain.removeprefix(_AND).removesuffix(_AND)
 
 
-class ProjectQuestion(NamedTuple):
+class ProjectQuestion(Record):
     """A project's settings, and the same with proposals for those that are missing. All text is untrusted."""
 
     folder: str
@@ -62,15 +63,15 @@ class ProjectQuestion(NamedTuple):
         """Return the question of a server's copy, proposing each setting that the user's `own` project has."""
         if own is None:
             return self
-        wanted = {key: value for key, value in own.current._asdict().items() if value}
+        wanted = {key: value for key, value in asdict(own.current).items() if value}
         replaced = (
             f"Yours replaces `{sanitize_line(value, 500)}`, which is set there now."
-            for key, value in self.current._asdict().items()
+            for key, value in asdict(self.current).items()
             if value and value != wanted.get(key, value)
         )
         scripts = tuple(dict.fromkeys((*own.scripts, *self.scripts)))
         notes = tuple(dict.fromkeys((*replaced, *own.scripts, *self.notes)))
-        return self._replace(proposed=self.proposed._replace(**wanted), notes=notes, scripts=scripts)
+        return self.replace(proposed=self.proposed.replace(**wanted), notes=notes, scripts=scripts)
 
     def list_notes_for_terminal(self) -> list[str]:
         """Return the notes, and name the offers, which only a dashboard can tick."""

@@ -83,7 +83,7 @@ class ProjectLimits:
         row = agent.row
         session = agent.session
         if session and conversation:
-            session = session._replace(id=conversation)
+            session = session.replace(id=conversation)
         run = AgentRun(
             definition=catalog.get_agent_definition(agent.kind),
             session=session,

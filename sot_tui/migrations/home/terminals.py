@@ -6,11 +6,12 @@ import re
 from collections.abc import Mapping
 from contextlib import suppress
 from glob import escape, glob
-from typing import Any, NamedTuple
+from typing import Any
 
 from sot_tui.agents import arguments, catalog
 from sot_tui.base import config, jsonline, paths, text_encoding
 from sot_tui.base.disk import read_first_bytes
+from sot_tui.base.records import Record
 from sot_tui.base.text import short_hash
 from sot_tui.comm.names import is_file_safe_handle
 from sot_tui.migrations.files import DAMAGE, BackedUpFiles
@@ -21,7 +22,7 @@ _HEAD_BYTES = 1 << 17
 """A transcript's working directory and first prompt are within this many bytes of its start."""
 
 
-class TerminalFile(NamedTuple):
+class TerminalFile(Record):
     path: str
     text: str
     fields: dict[str, Any]

@@ -94,7 +94,7 @@ class PastTasks:
         if git_folder is None:
             return record
         origin = base_branch.read_worktree_origin(git_folder)
-        record = record._replace(
+        record = record.replace(
             worktree=ensure_folder_id(git_folder), origin=worktrees.format_worktree_origin(origin) if origin else None
         )
         return record if os.path.lexists(f"{folder}/.git") else self._keep_checked_work(record)
@@ -102,48 +102,48 @@ class PastTasks:
     def _keep_checked_work(self, record: TaskRecord) -> TaskRecord:
         """Save the checked work of a task whose folder is gone, if git has not deleted it yet."""
         if not (record.commit and WorkArrival(self._common, record).has_commit(record.commit)):
-            return record._replace(commit=None)
+            return record.replace(commit=None)
         committer = self._reader.read_output_text("log", "-1", "--no-show-signature", "--format=%ce %P", record.commit)
         email, _, parent = committer.partition(" ")
         head = parent if email == git.PLACEHOLDER_IDENTITY["GIT_COMMITTER_EMAIL"] else record.commit
         origin = record.origin or worktrees.format_worktree_origin(worktrees.WorktreeOrigin(record.target, head))
         turn_refs.keep_commit(self._common, record, record.commit)
-        return record._replace(head=head, origin=origin)
+        return record.replace(head=head, origin=origin)
 
     def _judge_without_worktree(self, record: TaskRecord, *, can_be_restored: bool) -> TaskRecord:
         """Judge a task that git no longer lists, and whose merge is not among the last hundred."""
         arrival = WorkArrival(self._common, record)
         with suppress(SotError):  # its target is gone
             if arrival.holds_recorded_work():
-                return record._replace(outcome=Outcome.LANDED, target=arrival.target, result=arrival.target_commit)
+                return record.replace(outcome=Outcome.LANDED, target=arrival.target, result=arrival.target_commit)
         if record.outcome is Outcome.REJECTED:
-            return record._replace(commit=None)
+            return record.replace(commit=None)
         discarded = f"{landed.DISCARDED_REFS}/{record.branch}"
         if record.commit is None or self._reader.read_output_text("for-each-ref", "--count=1", discarded):
-            return record._replace(outcome=Outcome.REMOVED, commit=None)
+            return record.replace(outcome=Outcome.REMOVED, commit=None)
         if not arrival.has_commit(record.commit):
-            return record._replace(outcome=Outcome.UNKNOWN, commit=None)
+            return record.replace(outcome=Outcome.UNKNOWN, commit=None)
         if can_be_restored:
-            return self._keep_checked_work(record._replace(worktree=record.id))
-        return record._replace(outcome=Outcome.REMOVED)
+            return self._keep_checked_work(record.replace(worktree=record.id))
+        return record.replace(outcome=Outcome.REMOVED)
 
     def _has_landed(self, merge: MergeRecord) -> bool:
         if merge.target not in self._names:
             self._names[merge.target] = refs.find_present_name(self._reader, merge.target)
-        return merge_records.is_merge_in_target_branch(self._common, merge._replace(target=self._names[merge.target]))
+        return merge_records.is_merge_in_target_branch(self._common, merge.replace(target=self._names[merge.target]))
 
     def _add_merge(self, record: TaskRecord, merge: MergeRecord) -> TaskRecord:
         self._claimed.add((record.folder, merge.new))
         merged = (task for task in self._tasks.merged if task.commit == merge.new)
         task = next((task for task in merged if os.path.realpath(task.folder) == os.path.realpath(merge.folder)), None)
         if task:
-            record = record._replace(
+            record = record.replace(
                 title=record.title or task.title,
                 task_id=record.task_id or task.task_id,
                 began_at=record.began_at or task.started_at,
                 cost=task.cost,
             )
-        return record._replace(
+        return record.replace(
             outcome=Outcome.NO_CHANGE if merge.method == merge_records.CLEAN_UP else Outcome.LANDED,
             changed_at=_get_time(merge),
             seen_at=_get_time(merge),
@@ -193,7 +193,7 @@ class PastTasks:
             is_known = self._records.find_in_folder(path) or any(record.folder == folder for record in self._new)
             if not (is_known or os.path.lexists(path)):
                 record = TaskRecord(short_hash(path), Outcome.OPEN, work.seen_at, folder, seen_at=work.seen_at)
-                self._new.append(record._replace(branch=work.branch, target=work.base, commit=work.commit or None))
+                self._new.append(record.replace(branch=work.branch, target=work.base, commit=work.commit or None))
 
     def save(self, files: BackedUpFiles) -> None:
         if self._new:
@@ -217,6 +217,6 @@ def _fold_into(records: TaskRecords, new: Sequence[TaskRecord]) -> Iterator[Task
         if other is None:
             yield record
         else:
-            yield other._replace(
+            yield other.replace(
                 task_id=record.task_id, title=record.title or other.title, keys=record.keys, began_at=record.began_at
             )

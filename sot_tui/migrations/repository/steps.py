@@ -1,8 +1,8 @@
 """The steps of a repository, by number. docs/internals/formats.md lists them, and has the rules for a new one."""
 
 from collections.abc import Callable, Mapping
-from typing import NamedTuple
 
+from sot_tui.base.records import Record
 from sot_tui.git.side_folders import delete_path
 from sot_tui.migrations.repository.past_tasks import PastTasks
 lazy from sot_tui.comm.home import CommHome
@@ -12,7 +12,7 @@ lazy from sot_tui.migrations.unrecorded_tasks import UnrecordedTasks
 PAST_TASKS = 62
 
 
-class RepositoryContext(NamedTuple):
+class RepositoryContext(Record):
     home: CommHome
     common: str
     tasks: UnrecordedTasks

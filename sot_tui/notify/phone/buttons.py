@@ -15,6 +15,7 @@ from typing import NamedTuple
 from sot_tui.agents.channels import blanks, effects
 from sot_tui.agents.channels.dialog_frames import fit_dialog_frames
 from sot_tui.agents.channels.request_form import NO, PERMISSION, QUESTION
+from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
 from sot_tui.fleet.values.requests import KEYS, PendingAgentRequest
 from sot_tui.notify import sender, text
@@ -47,7 +48,7 @@ _TOO_LONG = "This is too long to show here."
 _ALLOW_AT_DESK = "To allow it, go to your desk."
 
 
-class PushTitleAndReplyTopic(NamedTuple):
+class PushTitleAndReplyTopic(Record):
     """The title of one push, and the topic to which its buttons post."""
 
     title: str

@@ -10,8 +10,8 @@ import os
 import re
 from collections.abc import Sequence
 from itertools import islice
-from typing import NamedTuple
 
+from sot_tui.base.records import Record
 from sot_tui.notify.phone.known_programs import ALLOWED_ASSIGNMENTS, LAUNCHERS, PROGRAMS
 lazy from sot_tui.notify.phone.project_paths import ProjectPathChecker
 
@@ -181,7 +181,7 @@ class UnsupportedShellSyntax(ValueError):
     """The command line uses shell syntax that this parser does not support."""
 
 
-class ShellWord(NamedTuple):
+class ShellWord(Record):
     """A shell word with its quotes removed."""
 
     text: str

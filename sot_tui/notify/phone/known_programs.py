@@ -5,7 +5,8 @@ A command with an unlisted option does not count as harmless, so `sort -o` or `r
 
 import re
 from collections.abc import Callable, Iterator, Sequence
-from typing import NamedTuple
+
+from sot_tui.base.records import Record
 
 ANY_TEXT = r"(?s).*"
 _FLAG = ""
@@ -14,7 +15,7 @@ _TEXT = ":"
 _NUMBER = "#"
 
 
-class HarmlessProgramArguments(NamedTuple):
+class HarmlessProgramArguments(Record):
     """The command-line arguments with which one program counts as harmless.
 
     Positional arguments are checked as paths, unless `first` or `operands` gives a regular expression for them.

@@ -8,8 +8,8 @@ restart then repeat no push or answer.
 import secrets
 from collections.abc import Container, Iterable
 from dataclasses import dataclass
-from typing import NamedTuple
 
+from sot_tui.base.records import Record
 from sot_tui.notify.phone.switch import hash_secret
 
 BUTTON_TTL_SECS = 900
@@ -55,7 +55,7 @@ class PushWithButtonsRecord:
     """Whether this is a confirmation push."""
 
 
-class StoredButtons(NamedTuple):
+class StoredButtons(Record):
     """The contents of `buttons.json`. If it is damaged, only the old buttons stop working."""
 
     offers: tuple[PushWithButtonsRecord, ...] = ()

@@ -2,11 +2,11 @@
 
 from collections.abc import Mapping
 from hashlib import sha256
-from typing import NamedTuple
 from urllib.parse import urlsplit
 
 from sot_tui.base import paths
 from sot_tui.base.json_file import JsonFile, stored_as
+from sot_tui.base.records import Record
 lazy from sot_tui.comm.home import CommHome
 lazy from sot_tui.notify.settings import PushTarget
 
@@ -14,7 +14,7 @@ ANSWER_TOPIC_PREFIX = "sot-answers-"
 """The prefix of every answer topic, so that one access rule on the server covers them all."""
 
 
-class PhoneAnswerSettings(NamedTuple):
+class PhoneAnswerSettings(Record):
     """The user's stored consent and settings for answering from the phone."""
 
     pushes: str

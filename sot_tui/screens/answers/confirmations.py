@@ -1,10 +1,11 @@
 """The wording for answers that have a lasting effect: the note beside the answer, and its confirmation."""
 
 import re
-from typing import NamedTuple
+
+from sot_tui.base.records import Record
 
 
-class AnswerConfirmation(NamedTuple):
+class AnswerConfirmation(Record):
     """How to describe an answer that has a lasting effect."""
 
     note: str

@@ -3,10 +3,10 @@
 from collections.abc import Sequence
 from dataclasses import replace
 from itertools import pairwise
-from typing import NamedTuple
 
 from sot_tui.agents.channels import effects
 from sot_tui.agents.channels.request_form import NO, QUESTION
+from sot_tui.base.records import Record
 from sot_tui.fleet.values.requests import KEYS, PendingAgentRequest
 from sot_tui.screens.answers import confirmations
 lazy from sot_tui.engine.client import TerminalDialogContent
@@ -23,7 +23,7 @@ TICK = "tick"
 _OPTION_KEYS = "123456789r"
 
 
-class AnswerOption(NamedTuple):
+class AnswerOption(Record):
     """One possible answer to a question: its key, its label and its effect."""
 
     key: str
@@ -47,7 +47,7 @@ class AnswerOption(NamedTuple):
         return self.confirmation.note if effects.effect_needs_confirmation(self.effect) else ""
 
 
-class AgentQuestion(NamedTuple):
+class AgentQuestion(Record):
     """An agent's question and its possible answers. All text is untrusted."""
 
     lines: tuple[str, ...]
@@ -122,7 +122,7 @@ def question_from_request(request: PendingAgentRequest, project: str = "") -> Ag
 def _word_mode_changes(answers: Sequence[AnswerOption]) -> tuple[AnswerOption, ...]:
     has_plain_yes = any(answer.effect == effects.ALLOW_ONCE for answer in answers)
     return tuple(
-        answer._replace(mode_wording=confirmations.describe_mode_change(answer.label, has_plain_yes=has_plain_yes))
+        answer.replace(mode_wording=confirmations.describe_mode_change(answer.label, has_plain_yes=has_plain_yes))
         for answer in answers
     )
 
@@ -149,7 +149,7 @@ def question_from_dialog(dialog: TerminalDialogContent) -> AgentQuestion:
         *map(AnswerOption, dialog.keys, labels, known, wordings, strict=False),
         AnswerOption(NO_KEY, NO, effects.DENY),
     )
-    request = _BLANK_REQUEST._replace(
+    request = _BLANK_REQUEST.replace(
         channel=KEYS, kind="dialog", lines=dialog.lines, options=labels, effects=tuple(known)
     )
     return AgentQuestion(

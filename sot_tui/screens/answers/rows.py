@@ -6,13 +6,13 @@ indented and never reaches the column of the answer keys.
 
 from collections.abc import Collection, Iterator, Sequence
 from functools import lru_cache
-from typing import NamedTuple
 
 from textual.content import Content
 
 from sot_tui.agents.channels import blanks
 from sot_tui.agents.channels.dialog_frames import fit_dialog_frames
 from sot_tui.agents.channels.request_form import PERMISSION
+from sot_tui.base.records import Record
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, format_answer_key
 from sot_tui.screens.answers.code_lines import style_marks, wrap_code_line
@@ -25,7 +25,7 @@ _KEY_STYLE = "b $state-blocked"
 _DIFF_COLOURS = {"+": "$state-done", "-": "$state-error"}
 
 
-class RenderedQuestionLine(NamedTuple):
+class RenderedQuestionLine(Record):
     """One rendered row of a question, and the answer key that clicking it presses."""
 
     content: Content
@@ -177,7 +177,7 @@ def render_answer_hints_below_dialog(question: AgentQuestion, width: int) -> lis
     if question.lacks_numbers:
         return render_answers(question, width)
     lacks_no = question.answers_to_display == question.answers
-    rows = render_answers(question._replace(answers=question.answers[-1:]), width) if lacks_no else []
+    rows = render_answers(question.replace(answers=question.answers[-1:]), width) if lacks_no else []
     warnings = ", ".join(
         f"{format_answer_key(answer.key)} {answer.lasting_effect_note}"
         for answer in question.answers

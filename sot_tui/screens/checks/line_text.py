@@ -35,7 +35,7 @@ def format_check_badge(line: AgentListEntry, now: float) -> StyledTextSpan | Non
     if check.state is CheckState.AFTER_TURN and (line.why or check.attempt == 1):
         return None  # a question, an error or the title needs the room
     # A result keeps its word when main moves. Its page says that the landing checks it again.
-    words = describe_check(check._replace(has_base_moved=False), line.task_status)
+    words = describe_check(check.replace(has_base_moved=False), line.task_status)
     if line.is_accepted_without_changes:
         words = Cause.NO_CHANGES.value
     if not words:

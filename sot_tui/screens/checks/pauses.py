@@ -14,7 +14,7 @@ class InputPauses:
     def note_input(self, now: float) -> None:
         pause = self.find_last(now)
         if pause != self._last:
-            self._last = pause._replace(until=now)
+            self._last = pause.replace(until=now)
         self._input_at = now
 
     def find_last(self, now: float) -> Absence:

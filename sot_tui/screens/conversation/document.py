@@ -253,7 +253,7 @@ class ConversationDocument:
             self._last_frame = self._build_frame_or_error_notice()
         except PageNotReadyError:
             frame = self._last_frame or self._build_frame_showing_only_notice("Loading …")
-            return frame._replace(search_state=self._search_state, is_partial=False)
+            return frame.replace(search_state=self._search_state, is_partial=False)
         return self._last_frame
 
     def _build_frame_or_error_notice(self) -> VisibleConversationLines:

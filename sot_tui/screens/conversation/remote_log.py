@@ -223,5 +223,5 @@ def _validate_and_extract_page(request: ReadConversationPage, reply: Conversatio
     if not 0 <= start <= end or (start == end and reply.has_more):
         raise OSError(errno.EIO, "its machine sent an invalid page")
     entries = (entry for entry in reply.entries if entry.kind in ENTRY_KINDS)
-    shortened = [entry._replace(text=entry.text[: 2 * MESSAGE_CHARS]) for entry in entries]
+    shortened = [entry.replace(text=entry.text[: 2 * MESSAGE_CHARS]) for entry in entries]
     return TranscriptPage(shortened, start, end, reply.has_more)

@@ -1,12 +1,12 @@
 """Values passed between the conversation view and its worker thread. This module imports no Markdown parser."""
 
 from collections.abc import Mapping
-from typing import NamedTuple
 
 lazy from rich.style import Style
 lazy from textual.strip import Strip
 
 from sot_tui.agents import catalog
+from sot_tui.base.records import Record
 lazy from sot_tui.agents.transcripts.reading import logs
 lazy from sot_tui.agents.transcripts.reading.entries import TranscriptEntry
 lazy from sot_tui.engine.client import EngineClient
@@ -19,7 +19,7 @@ NOT_FOUND = "Not found; tool output is not searched"
 NOT_SEARCHED = "The conversation could not be searched"
 
 
-class Transcript(NamedTuple):
+class Transcript(Record):
     """Identifies a conversation to show, and the position to open it at."""
 
     agent: str
@@ -65,7 +65,7 @@ def transcript_for_agent(dashboard: DashboardState, line: AgentListEntry | None)
     )
 
 
-class RenderOptions(NamedTuple):
+class RenderOptions(Record):
     """The size and styles that a conversation is rendered for."""
 
     width: int
@@ -73,7 +73,7 @@ class RenderOptions(NamedTuple):
     styles: Mapping[str, Style]
 
 
-class VisibleConversationLines(NamedTuple):
+class VisibleConversationLines(Record):
     """The rendered lines that are currently visible, with the scroll and search state."""
 
     lines: tuple[Strip, ...] = ()

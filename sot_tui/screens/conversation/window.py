@@ -3,7 +3,6 @@
 from bisect import bisect_right
 from collections.abc import Iterator
 from itertools import groupby
-from typing import NamedTuple
 
 from sot_tui.agents.transcripts.reading.entries import (
     CALL,
@@ -15,6 +14,7 @@ from sot_tui.agents.transcripts.reading.entries import (
     label_tool_call_with_outcome,
     merge_entry_versions,
 )
+from sot_tui.base.records import Record
 
 EntryKey = tuple[int, int]
 """The position of an entry's record in the log, and the entry's index within that record."""
@@ -25,7 +25,7 @@ GROUP_CALLS = 100
 """Maximum tool calls per collapsed group, so that drawing one summary line never needs the whole log."""
 
 
-class ConversationBlock(NamedTuple):
+class ConversationBlock(Record):
     """A unit of display: a message, a collapsed group of tool calls, or one call of an expanded group."""
 
     entry: TranscriptEntry

@@ -3,7 +3,6 @@
 import os
 from collections.abc import Sequence
 from time import monotonic
-from typing import NamedTuple
 
 from textual import on
 from textual.containers import Vertical
@@ -13,6 +12,7 @@ lazy from textual.app import ComposeResult
 
 from sot_tui.agents import catalog
 from sot_tui.base.plurals import pluralize
+from sot_tui.base.records import Record
 from sot_tui.base.text import short_hash
 from sot_tui.engine.client import UNSENT_PROMPT, HandOverPlan, HandOverWork
 from sot_tui.fleet import usage
@@ -35,7 +35,7 @@ _LABEL_CELLS = 7
 _MAX_FACT_LINES = 4
 
 
-class Target(NamedTuple):
+class Target(Record):
     """What can take over an agent's work: another account, or else another agent or a fresh conversation."""
 
     label: str

@@ -2,6 +2,7 @@
 
 from typing import NamedTuple
 
+from sot_tui.base.records import Record
 from sot_tui.fleet.overview import STATE_LABELS
 from sot_tui.fleet.values.states import State
 from sot_tui.keys.everyday import FIRST_HELP_PAGE
@@ -58,7 +59,7 @@ _STATE_DESCRIPTIONS = {
 }
 
 
-class HelpEntry(NamedTuple):
+class HelpEntry(Record):
     """A key or a symbol, and its meaning."""
 
     label: str
@@ -91,11 +92,11 @@ class HelpContent:
         leave_keys = self._dashboard.keys.leave_terminal_keys
         if leave_keys:
             descriptions["open"] += f" {' or '.join(map(format_key, leave_keys))} comes back."
-        shown = [actions.find_action(self._context, name)._replace(help=text) for name, text in descriptions.items()]
+        shown = [actions.find_action(self._context, name).replace(help=text) for name, text in descriptions.items()]
         shown += [
             actions.find_action(KeyContext.EVERYWHERE, "command_palette"),
             actions.find_action(KeyContext.EVERYWHERE, "quit"),
-            actions.find_action(KeyContext.HELP, "next_view")._replace(help="Show all keys."),
+            actions.find_action(KeyContext.HELP, "next_view").replace(help="Show all keys."),
         ]
         return [HelpSection(self._heading, [*map(_describe_action, shown)])]
 

@@ -56,7 +56,7 @@ class TextAnswerDialog(Dialog[bool]):
         """For a permission request, label the send key "refuse and send", because a text answer denies the request."""
         if self._request.kind == PERMISSION:
             self.get_cached_child("keys", KeyHintLine).show_hints(
-                action._replace(label="refuse and send") if action.name == "send" else action
+                action.replace(label="refuse and send") if action.name == "send" else action
                 for action in list_actions_for_key_hints(KeyContext.ANSWER)
             )
 

@@ -7,12 +7,12 @@ strings, which Textual's palette would parse as markup.
 
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
-from typing import NamedTuple
 
 from textual.command import CommandPalette, DiscoveryHit, Hit, Hits, Provider
 from textual.content import Content
 lazy from textual.app import App, ComposeResult
 
+from sot_tui.base.records import Record
 from sot_tui.keys.search import Searchable, rank
 from sot_tui.screens import actions, show
 from sot_tui.screens.actions import KeyContext
@@ -45,7 +45,7 @@ class DashboardPalette(CommandPalette):
         yield from super().compose()
 
 
-class _PaletteEntry(NamedTuple):
+class _PaletteEntry(Record):
     name: str
     run: Callable[[], None]
     description: str
@@ -115,7 +115,7 @@ class ActionAndAgentProvider(Provider):
                 entry = _make_runnable_entry(screen, searchable, keys, first_step)
                 # The text is what the user was looking for, so a refusal does not replace it.
                 if entry.is_refused:
-                    entry = entry._replace(description=f"{searchable.description} {entry.description}")
+                    entry = entry.replace(description=f"{searchable.description} {entry.description}")
                 yield entry
             else:
                 yield _make_entry(searchable, f"{keys} in the list", partial(_go_to_agent, screen, ""))
@@ -127,7 +127,7 @@ def _make_runnable_entry(
     entry = _make_entry(searchable, keys, partial(_run_action, screen.app, action))
     reason = _explain_why_refused(screen, action)
     if reason:
-        return entry._replace(description=f"Not now: {show.sanitize(reason)}", is_refused=True)
+        return entry.replace(description=f"Not now: {show.sanitize(reason)}", is_refused=True)
     return entry
 
 

@@ -9,6 +9,7 @@ import os
 from dataclasses import replace
 from typing import Any
 
+from msgspec.structs import asdict
 from textual import on, work
 from textual.containers import Horizontal, Vertical, VerticalScroll
 from textual.content import Content
@@ -90,7 +91,7 @@ class ProjectDialog(YesNoDialog[bool]):
         self._question = question
         self._tries_base = tries_base
         placeholders = {name: placeholder for name, (_, placeholder) in _FIELDS.items()}
-        self._drafts = {name: self._open_draft(name, value) for name, value in question.proposed._asdict().items()}
+        self._drafts = {name: self._open_draft(name, value) for name, value in asdict(question.proposed).items()}
         self._fields = [
             _WrappingField(
                 draft.text,
@@ -118,7 +119,7 @@ class ProjectDialog(YesNoDialog[bool]):
         return FieldDraft.open(self.machine_state, name, folder, about=about, suggestion=suggestion)
 
     def _get_field(self, offer: OfferedStep) -> _WrappingField:
-        return self._fields[ProjectRecipe._fields.index("setup" if offer.setting == "setup" else "check")]
+        return self._fields[ProjectRecipe.__struct_fields__.index("setup" if offer.setting == "setup" else "check")]
 
     def _leave_choice(self) -> None:
         self.focus_next()
@@ -302,5 +303,5 @@ async def open_project_dialog(
         machine.show_error(result.error)
         return False
     notes = (result.trial.message, *result.question.notes) if result.trial else result.question.notes
-    question = result.question._replace(notes=notes).prefer(own)
+    question = result.question.replace(notes=notes).prefer(own)
     return await screen.push_screen_and_await_result(ProjectDialog(machine, question))

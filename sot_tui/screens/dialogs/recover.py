@@ -188,6 +188,6 @@ class LockRecoveryDialog(YesNoDialog[None]):
             self._show_recovery_result(answer.message)
         else:
             # The second check did not prove the holder dead. Show the reason in place of the button.
-            self._lock = self._lock._replace(dead=False, recovery=answer.message)
+            self._lock = self._lock.replace(dead=False, recovery=answer.message)
             self._redraw_lock_details_and_buttons()
             self.get_cached_child("recover-cancel", Button).focus()

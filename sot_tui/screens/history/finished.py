@@ -6,11 +6,11 @@ Its first line sums up the user's last absence.
 import os
 import time
 from collections.abc import Sequence
-from typing import NamedTuple
 
 from sot_tui.agents.transcripts import text_search
 from sot_tui.agents.transcripts.reading.entries import ANSWER, NOTE, PROMPT, TranscriptEntry
 from sot_tui.base import clock, paths
+from sot_tui.base.records import Record
 from sot_tui.engine.client import STILL_OPEN, FinishedTasksThisWeek, ListFinishedWork
 from sot_tui.fleet.checks import morning
 from sot_tui.screens import show
@@ -29,7 +29,7 @@ _DETAIL_CELLS = 30
 """The cells of a line that are not its title."""
 
 
-class _Outcomes(NamedTuple):
+class _Outcomes(Record):
     """The merges and decisions, by task id. They only tell when to read the list again."""
 
     merged: set[str]

@@ -3,15 +3,15 @@
 import os
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping, Sequence
-from typing import NamedTuple
 
 from sot_tui.agents.transcripts import text_search
 from sot_tui.base.clock import format_duration
 from sot_tui.base.plurals import pluralize
+from sot_tui.base.records import Record
 from sot_tui.engine.client import LANDED, STILL_OPEN, FinishedTask, FinishedTasksThisWeek, PastTask
 
 
-class WeekItem(NamedTuple):
+class WeekItem(Record):
     """A task with all its turns, or a single turn that belongs to no task."""
 
     project: str
@@ -55,7 +55,7 @@ class WeekItem(NamedTuple):
         return "\n".join((self.project, self.title, self.outcome, *said, *self.files))
 
 
-class WeekGroup(NamedTuple):
+class WeekGroup(Record):
     """One project's work of today, or of the days before. The newest comes first."""
 
     is_today: bool

@@ -51,5 +51,5 @@ class OuterColours:
         if number == "10":
             self._text = colour
         else:
-            usual = LIGHT if DARK._replace(background=colour).is_light else DARK
+            usual = LIGHT if DARK.replace(background=colour).is_light else DARK
             self.known = DefaultColours(self._text or usual.text, colour)

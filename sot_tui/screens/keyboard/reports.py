@@ -13,8 +13,8 @@ import re
 import sys
 import unicodedata
 from enum import IntFlag
-from typing import NamedTuple
 
+from sot_tui.base.records import Record
 from sot_tui.screens.keyboard import layouts
 
 _KITTY_REPORT = re.compile(
@@ -49,7 +49,7 @@ class Modifiers(IntFlag):
 _LOCKS = Modifiers.CAPS_LOCK | Modifiers.NUM_LOCK
 
 
-class TypedText(NamedTuple):
+class TypedText(Record):
     """A key that typed text. The text is empty for a report that means nothing, such as that of Shift alone."""
 
     text: str
@@ -57,7 +57,7 @@ class TypedText(NamedTuple):
     """What the key stands for as a shortcut, if not for its own text."""
 
 
-class Chord(NamedTuple):
+class Chord(Record):
     """A key that types nothing, such as Enter, or one that was pressed with Ctrl, Alt or a similar modifier."""
 
     key: str
@@ -70,7 +70,7 @@ class Chord(NamedTuple):
         return f"\x1b[{ord(self.key)}{modifiers}u"
 
 
-class _Report(NamedTuple):
+class _Report(Record):
     key: str
     modifiers: Modifiers
     shifted: str = ""

@@ -9,11 +9,11 @@ from collections.abc import Mapping, Sequence
 from itertools import groupby
 from operator import attrgetter
 from time import monotonic
-from typing import NamedTuple
 
 from textual import events, on
 from textual.message import Message
 
+from sot_tui.base.records import Record
 from sot_tui.fleet.overview import AgentListEntry, AgentListSection, SortKey
 from sot_tui.fleet.values.registry import RegistryReadStatus
 from sot_tui.screens import show
@@ -41,7 +41,7 @@ def _fit_count(text: str, cells: int) -> str:
     return show.fit_to_width(text, cells).rstrip()
 
 
-class _ColumnLayout(NamedTuple):
+class _ColumnLayout(Record):
     """The columns of a list of one width, and the names of the projects as they fit in them."""
 
     by_section: Mapping[AgentListSection, Columns]
@@ -271,7 +271,7 @@ class AgentList(LineList):
         """Return the rows that the pointer holds. None if it holds none, or if the list must scroll to the cursor."""
         if not (self._held_rows and self._is_under_pointer):
             return None
-        current = [entry._replace(section=self._lines[entry.key].sort_key.section) for entry in entries]
+        current = [entry.replace(section=self._lines[entry.key].sort_key.section) for entry in entries]
         current.sort(key=lambda entry: self._index_by_key.get(entry.key, 0))
         rows = self._held_rows.arrange_rows(current, self.size.height)
         shows_cursor = any(row.kind is ListRowKind.LINE and row.key == self.selected_key for row in rows)
@@ -290,7 +290,7 @@ class AgentList(LineList):
             entry = self._describe_entry(slot.key, width)
             rows = entry_rows.count_rows_needed_for_entry(entry)
             if rows > 1:
-                tall[slot.key] = slot._replace(rows=rows, has_warning=entry.text.has_warning)
+                tall[slot.key] = slot.replace(rows=rows, has_warning=entry.text.has_warning)
         return tall
 
     def _list_row_at(self, row: int) -> AgentListRow:
@@ -307,9 +307,9 @@ class AgentList(LineList):
             return None, (StyledTextSpan(text, "blocked" if slot.hides_need else "dim"),)
         appearance = self._describe_entry(slot.key, width)
         if slot.key == self.selected_key:
-            appearance = appearance._replace(cursor=FOCUSED_CURSOR if self.has_focus else BLURRED_CURSOR)
+            appearance = appearance.replace(cursor=FOCUSED_CURSOR if self.has_focus else BLURRED_CURSOR)
         if slot.key in self._machine_state.dashboard.marked:
-            appearance = appearance._replace(is_marked=True)
+            appearance = appearance.replace(is_marked=True)
         machine = self._machine_state.dashboard.get_machine(appearance.line)
         pieces = entry_rows.render_entry_row(appearance, slot)
         # Dim an entry that shows only the last known state.

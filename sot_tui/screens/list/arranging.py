@@ -17,8 +17,8 @@ from collections.abc import Collection, Sequence
 from enum import Enum, auto
 from itertools import groupby
 from operator import attrgetter
-from typing import NamedTuple
 
+from sot_tui.base.records import Record
 from sot_tui.fleet.overview import AgentListSection
 
 SCROLLED_ROWS = 3
@@ -38,7 +38,7 @@ class ListRowKind(Enum):
     """A count of hidden entries."""
 
 
-class AgentListRow(NamedTuple):
+class AgentListRow(Record):
     """One screen row of the agent list."""
 
     kind: ListRowKind
@@ -62,7 +62,7 @@ class AgentListRow(NamedTuple):
 EMPTY = AgentListRow(ListRowKind.EMPTY)
 
 
-class _RowLimits(NamedTuple):
+class _RowLimits(Record):
     """The most rows that one entry may have, by its section."""
 
     needs: int
@@ -95,7 +95,7 @@ def _expand_entries(entries: Sequence[AgentListRow], heights: Sequence[int]) -> 
         if entry.rows == 1:
             rows.append(entry)
         else:
-            rows += (entry._replace(rows=height, part=part) for part in range(height))
+            rows += (entry.replace(rows=height, part=part) for part in range(height))
     return rows
 
 

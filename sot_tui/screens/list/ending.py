@@ -6,10 +6,10 @@ The same dialog offers to discard one agent's worktree, if the engine finds noth
 import asyncio
 import os
 from collections.abc import Callable, Sequence
-from typing import NamedTuple
 
 from sot_tui.base import paths
 from sot_tui.base.plurals import pluralize
+from sot_tui.base.records import Record
 from sot_tui.engine.client import (
     CommandOutcome,
     DiscardPreview,
@@ -31,7 +31,7 @@ lazy from sot_tui.screens.base_screen import BaseScreen
 lazy from sot_tui.screens.window_state import DashboardState, MachineState
 
 
-class _AgentToEnd(NamedTuple):
+class _AgentToEnd(Record):
     """An agent that the user has asked to end, captured when the confirmation dialog opened."""
 
     machine: MachineState
@@ -208,7 +208,7 @@ async def _end_agent(agent: _AgentToEnd, *, remove: bool) -> CommandOutcome:
         return await agent.machine.client.run_command(RemoveStaleAddress(agent.entry.agent.address))
     current = agent.machine.fleet.rows.get(agent.terminal.id)
     # The user agreed to remove an ended agent, but it may have been restarted while the dialog was open.
-    if not agent.is_running and agent._replace(terminal=current).is_running:
+    if not agent.is_running and agent.replace(terminal=current).is_running:
         return CommandOutcome.failure("It is running again, so it was not removed")
     return await agent.machine.client.run_command(StopAgentTerminal(agent.terminal.id, remove))
 

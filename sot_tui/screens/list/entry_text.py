@@ -1,8 +1,8 @@
 """Collects the changing text of an agent's list entry: its word, summary, notes, size and age."""
 
 from collections.abc import Sequence
-from typing import NamedTuple
 
+from sot_tui.base.records import Record
 from sot_tui.fleet import usage
 from sot_tui.fleet.lifecycle.phases import Cause
 from sot_tui.fleet.status import signs
@@ -29,7 +29,7 @@ _REFINED_BY_CHECK = frozenset({signs.FINISHED, signs.CHECKING, signs.WAITING})
 """The signs whose word gives way to the check's, which says the same more exactly."""
 
 
-class EntryText(NamedTuple):
+class EntryText(Record):
     """The sanitised text that follows an agent's title in the list. Each span begins with its gap."""
 
     word: tuple[StyledTextSpan, ...]

@@ -1,7 +1,6 @@
 """Divides the window between the agent list and the terminal. No I/O."""
 
-from typing import NamedTuple
-
+from sot_tui.base.records import Record
 from sot_tui.screens.list.arranging import SCROLLED_ROWS
 from sot_tui.screens.terminals.sizing import MIN_COLUMNS, MIN_ROWS
 
@@ -32,7 +31,7 @@ _MIN_HEADING_ROWS = 3
 """A short window's list has room for at least this many headings, so that its height rarely changes."""
 
 
-class ListAndPaneLayout(NamedTuple):
+class ListAndPaneLayout(Record):
     """How the window is divided between the agent list and the terminal pane."""
 
     kind: str
@@ -48,12 +47,12 @@ class ListAndPaneLayout(NamedTuple):
 
         In a short window, the agent list shrinks to make room.
         """
-        return self._replace(list_cells=min(self.list_cells, SCROLLED_ROWS)) if self.is_short else self
+        return self.replace(list_cells=min(self.list_cells, SCROLLED_ROWS)) if self.is_short else self
 
     def with_room_for_edit(self, rows: int, height: int) -> ListAndPaneLayout:
         """Shrink a short window's list, if an edit of `rows` rows then fits in the `height` that they share."""
         cells = height - _PANE_HEADER_ROWS - rows
-        return self._replace(list_cells=cells) if SCROLLED_ROWS <= cells < self.list_cells else self
+        return self.replace(list_cells=cells) if SCROLLED_ROWS <= cells < self.list_cells else self
 
     def get_terminal_size(self, width: int, height: int) -> tuple[int, int]:
         """Return the (columns, rows) of the terminal's place in a window of this size.

@@ -169,7 +169,7 @@ class AgentListScreenLayout:
             placeholder = wording.format_no_filter_matches_text()
             shape = layout.ListAndPaneLayout("below", 1) if shape.kind == "alone" else shape
         if shape.panel and pane.would_show_result(line):  # a result lists the files itself
-            shape = shape._replace(panel=False)
+            shape = shape.replace(panel=False)
         classes = {kind: kind == shape.kind for kind in _KINDS}
         self._screen.get_cached_child("cockpit", show.NonPaintingContainer).update_classes(classes)
         pane.set_class(shape.kind == "beside", "beside")

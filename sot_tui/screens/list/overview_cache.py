@@ -43,12 +43,12 @@ class _CachedEntry:
     own_inputs: tuple[object, ...] = ()
 
 
-def _get_data_shared_by_all_entries(fleet: Fleet) -> tuple[object, ...]:
+def _get_data_shared_by_all_entries(fleet: Fleet) -> Fleet:
     """Return the data that all list entries depend on. When it changes, every entry is rebuilt.
 
     Any new field of `Fleet` is included automatically.
     """
-    return fleet._replace(**dict.fromkeys((*JOINED_FIELDS, *_UNUSED_FIELDS, "git")))  # type: ignore[arg-type]
+    return fleet.replace(**dict.fromkeys((*JOINED_FIELDS, *_UNUSED_FIELDS, "git")))
 
 
 def _depends_on_other_agents(entry: overview.AgentListEntry, marks: UserMarks, now: float) -> bool:
@@ -74,7 +74,7 @@ class OverviewCache:
         self._fleet = Fleet()
         self._marks = UserMarks()
         self._roster = get_roster(self._fleet)
-        self._shared_inputs: tuple[object, ...] = ()
+        self._shared_inputs: Fleet | None = None
         self._entries: dict[str, _CachedEntry] = {}
         self._agents_per_project: Counter[str] = Counter()
         self._overview = overview.AgentListSnapshot({}, 0)

@@ -2,8 +2,8 @@
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 from time import monotonic
-from typing import NamedTuple
 
+from sot_tui.base.records import Record
 from sot_tui.fleet import overview
 from sot_tui.fleet.overview import AgentListEntry
 from sot_tui.fleet.queries import filters
@@ -30,7 +30,7 @@ _EFFECTS_ON_MARKED = {
 }
 
 
-class NextAgentCandidate(NamedTuple):
+class NextAgentCandidate(Record):
     """One entry of the agent list, reduced to the fields that `choose_next_agent` needs."""
 
     key: str
@@ -39,7 +39,7 @@ class NextAgentCandidate(NamedTuple):
     """When its open question was asked. None if it has none, or if the user has just answered it."""
 
 
-class NextAgentChoice(NamedTuple):
+class NextAgentChoice(Record):
     """The agent to select next, and the agents whose questions the user has skipped so far."""
 
     key: str = ""

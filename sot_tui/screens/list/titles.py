@@ -9,8 +9,8 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from functools import lru_cache
 from itertools import accumulate, groupby, pairwise
-from typing import NamedTuple
 
+from sot_tui.base.records import Record
 from sot_tui.fleet.labels import Project, shorten_kind
 from sot_tui.fleet.overview import AgentListEntry, AgentListSection, SortKey
 from sot_tui.screens import show
@@ -21,7 +21,7 @@ _MAX_WORD_LENGTH = 12
 """A longer word counts as several, so that a difference at its end can be shown."""
 
 
-class LineTitle(NamedTuple):
+class LineTitle(Record):
     """The name of one line of the agent list, in the pieces that are shortened separately. All text is sanitised."""
 
     parts: tuple[str, ...]

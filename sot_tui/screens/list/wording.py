@@ -89,7 +89,7 @@ def _name_predecessor_by_title(fleet: Fleet, task: PlannedTask) -> PlannedTask:
     title = quote_task_in_folder(fleet, task.when.folder) if task.when.name else ""
     if not title:
         return task
-    return task._replace(note=task.note.replace(task.when.name, title), when=task.when._replace(name=title))
+    return task.replace(note=task.note.replace(task.when.name, title), when=task.when.replace(name=title))
 
 
 def quote_task_in_folder(fleet: Fleet, folder: str) -> str:

@@ -1,12 +1,11 @@
 """The status of a machine that is not connected."""
 
-from typing import NamedTuple
-
 from sot_tui.base.clock import format_age
+from sot_tui.base.records import Record
 from sot_tui.client.machines.status import ConnectionState
 
 
-class MachineOutage(NamedTuple):
+class MachineOutage(Record):
     """Why there is no connection to a machine, and since when."""
 
     name: str

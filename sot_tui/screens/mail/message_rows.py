@@ -6,8 +6,8 @@ Whatever the sender wrote is indented. Only our own headings and notes begin fur
 import re
 from collections.abc import Sequence
 from functools import lru_cache
-from typing import NamedTuple
 
+from sot_tui.base.records import Record
 from sot_tui.base.text import make_search_pattern
 from sot_tui.comm import questions
 from sot_tui.engine.client import InboxMessage, MessageBody, MessageKind
@@ -32,7 +32,7 @@ _ODD_LINES = {
 }
 
 
-class ShownMessage(NamedTuple):
+class ShownMessage(Record):
     message: InboxMessage
     body: MessageBody | None
     """More of a long message's text, once that is loaded."""

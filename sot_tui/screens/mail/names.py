@@ -4,9 +4,9 @@ import re
 import unicodedata
 from collections import Counter
 from functools import cached_property
-from typing import NamedTuple
 
 from sot_tui.base.program import NAME
+from sot_tui.base.records import Record
 from sot_tui.comm.names import NOTICE_SENDER
 from sot_tui.comm.threads import ThreadId, ThreadKind
 from sot_tui.fleet.labels import SEPARATOR, is_before_agent, shorten_kind
@@ -19,7 +19,7 @@ _PASSES_FOR_OTHERS = re.compile(r"\s*@|[\W_]*[y\x80-\U0010ffff][o0\x80-\U0010fff
 """Begins like an address, or with "you". Any letter outside ASCII may be a lookalike."""
 
 
-class Party(NamedTuple):
+class Party(Record):
     """A sender or recipient. Its texts are sanitized."""
 
     title: str

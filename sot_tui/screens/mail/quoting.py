@@ -1,8 +1,8 @@
 """Quotes a message at the start of a reply. A reply that quotes an open question to the user answers it."""
 
 import re
-from typing import NamedTuple
 
+from sot_tui.base.records import Record
 from sot_tui.comm import questions
 from sot_tui.screens import show
 lazy from sot_tui.engine.client import InboxMessage
@@ -15,7 +15,7 @@ ABOUT_CHARS = 200
 _QUOTE = re.compile(r"@(?P<sender>\S+) wrote.*:\n(?P<lines>(?:>.*\n)+)\n")
 
 
-class QuotingReply(NamedTuple):
+class QuotingReply(Record):
     sender: str
     """The address of the one who is quoted."""
     quoted: str

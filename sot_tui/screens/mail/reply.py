@@ -4,7 +4,7 @@ Each thread has one draft. It holds the message exactly as it will be sent, so t
 that begins with a quote, the box shows only the user's words, and names the quoted message above them.
 """
 
-from typing import ClassVar, NamedTuple
+from typing import ClassVar
 
 from textual import on
 from textual.containers import Vertical
@@ -15,6 +15,7 @@ lazy from textual.app import ComposeResult
 lazy from textual.binding import BindingType
 lazy from textual.timer import Timer
 
+from sot_tui.base.records import Record
 from sot_tui.comm.threads import ThreadId, identify_thread
 from sot_tui.screens import actions, show
 from sot_tui.screens.actions import KeyContext, key_label_for
@@ -33,7 +34,7 @@ _BORDER_CELLS = 8
 _NOTE_PADDING_CELLS = 2
 
 
-class ReplyTarget(NamedTuple):
+class ReplyTarget(Record):
     """What a reply would be, if the user began one now."""
 
     book: AddressBook

@@ -12,9 +12,9 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from operator import attrgetter
-from typing import NamedTuple
 
 from sot_tui.base.clock import format_timestamp
+from sot_tui.base.records import Record
 from sot_tui.comm.threads import CLOCK_SKEW_SECS, ThreadId, ThreadKind
 from sot_tui.engine.client import InboxMessage, ReadThread, ThreadList, ThreadPage, ThreadStart, ThreadSummary
 from sot_tui.screens.mail import engine_calls
@@ -25,7 +25,7 @@ type _Folder = tuple[MachineState, ...]
 """The machines that use one message folder."""
 
 
-class ListedThread(NamedTuple):
+class ListedThread(Record):
     """An entry of the list: a thread, or a message that a search has found in one."""
 
     machines: tuple[MachineState, ...]
@@ -149,7 +149,7 @@ def _join_halves(namesakes: list[ListedThread], folders: Sequence[_Folder]) -> l
     is_split = len(places) == len(halves) == len(set(halves.values())) == 2
     if not is_split or not received.issubset(places):
         return namesakes
-    joined = namesakes[0]._replace(
+    joined = namesakes[0].replace(
         machines=tuple(machine for folder in halves.values() for machine in folder),
         message=max((entry.message for entry in reversed(namesakes)), key=attrgetter("sent_at")),
         unread=sum(entry.unread for entry in namesakes),

@@ -34,7 +34,7 @@ def list_commit_actions(*, has_base: bool) -> list[UserAction]:
     for action in actions_for_context(KeyContext.MERGE):
         if action.name not in unlisted:
             label, help_text = _KEY_WORDS.get(action.name, (action.label, action.help))
-            listed.append(action._replace(label=label, help=help_text))
+            listed.append(action.replace(label=label, help=help_text))
     return listed
 
 

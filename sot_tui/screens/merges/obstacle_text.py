@@ -1,7 +1,6 @@
 """The words for a task that cannot land as the user has decided, and for the key that leads on. No I/O."""
 
-from typing import NamedTuple
-
+from sot_tui.base.records import Record
 from sot_tui.fleet.lifecycle.phases import Cause, Phase, Step
 from sot_tui.fleet.queries.branch_titles import name_branch, name_tasks_in
 from sot_tui.fleet.queries.combined_requests import list_tasks_of_update
@@ -10,7 +9,7 @@ lazy from sot_tui.fleet.overview import AgentListEntry
 lazy from sot_tui.fleet.values.fleet import Fleet
 
 
-class _WayOn(NamedTuple):
+class _WayOn(Record):
     label: str
     description: str
 

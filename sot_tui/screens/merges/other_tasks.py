@@ -1,10 +1,10 @@
 """Tells the user about the tasks that a merge dialog does not plan. No I/O."""
 
 from collections.abc import Sequence
-from typing import NamedTuple
 
 from textual.content import Content
 
+from sot_tui.base.records import Record
 from sot_tui.fleet.overview import AgentListEntry, quote_title
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
@@ -14,7 +14,7 @@ _MAX_NAMES = 3
 _MAX_LINES = 3
 
 
-class OtherTasks(NamedTuple):
+class OtherTasks(Record):
     """The accepted tasks that are not in the current dialog's plan."""
 
     later_dialogs: Sequence[Sequence[AgentListEntry]] = ()

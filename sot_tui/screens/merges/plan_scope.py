@@ -1,8 +1,8 @@
 """Decides which tasks the merge dialog plans besides those that the user selected, and what it calls them. No I/O."""
 
 from collections.abc import Callable, Iterable, Sequence
-from typing import NamedTuple
 
+from sot_tui.base.records import Record
 from sot_tui.fleet.queries.branch_titles import get_branch, get_title, list_tasks_below
 from sot_tui.fleet.queries.combined_requests import list_tasks_of_update
 from sot_tui.screens.list import accepted
@@ -11,7 +11,7 @@ lazy from sot_tui.fleet.values.fleet import Fleet
 lazy from sot_tui.screens.merges.proposal import MergeProposal
 
 
-class PlanScope(NamedTuple):
+class PlanScope(Record):
     """The ids of the tasks that the engine is asked to plan, in the order in which they land."""
 
     agents: tuple[str, ...]

@@ -280,7 +280,9 @@ def _list_notes(proposal: MergeProposal, landing: list[PlannedMerge]) -> list[st
     for merge in landing:
         warnings = (merge.description.facts[position] for position in merge.description.digest.warnings)
         notes += (f"{names[merge.preview.agent]} {label.lower()} {text}" for label, text in warnings)
-    notes += [f"{names[preview.agent]} leaves out {work}" for preview, _, _ in landing for work in preview.stray_work]
+    notes += [
+        f"{names[merge.preview.agent]} leaves out {work}" for merge in landing for work in merge.preview.stray_work
+    ]
     projects = dict.fromkeys(merge.shown.repository for merge in landing)
     if len(projects) > 1:  # a filter of the list may hide some of them
         methods = proposal.methods_by_project

@@ -1,8 +1,8 @@
 """The merge dialog's model: the merge plans, the user's choices, and the requests that they result in. No I/O."""
 
 from dataclasses import dataclass, field, replace
-from typing import NamedTuple
 
+from sot_tui.base.records import Record
 from sot_tui.engine.client import (
     ConfirmedMergeRequest,
     MergePreview,
@@ -23,7 +23,7 @@ GO_ON = "Go on"
 """The confirm button's label when confirming merges nothing yet, and only opens the next dialog."""
 
 
-class PlannedMerge(NamedTuple):
+class PlannedMerge(Record):
     """The planned merge of one agent's branch, with the options currently chosen in the merge dialog."""
 
     preview: MergePreview
@@ -313,7 +313,7 @@ class MergeProposal:
         }
         for merge in self.planned_merges:
             forecast = self._get_forecast(merge)
-            forecasts[merge.preview.agent] = forecast._replace(problem=self.name_tasks_in(forecast.problem))
+            forecasts[merge.preview.agent] = forecast.replace(problem=self.name_tasks_in(forecast.problem))
         return forecasts
 
     @property
@@ -327,7 +327,7 @@ class MergeProposal:
         return {agent: others for agent, others in opponents.items() if others}
 
     def _get_forecast(self, merge: PlannedMerge) -> LandingForecast:
-        preview, _, description = merge
+        preview, description = merge.preview, merge.description
         for_method = next((item for item in preview.method_forecasts if item.method == description.method), None)
         if for_method is None:  # the task was planned alone
             return LandingForecast(problem=description.blocker, has_changes=description.has_commits)

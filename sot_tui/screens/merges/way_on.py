@@ -1,7 +1,6 @@
 """Chooses what the merge dialog offers for a task that will not land, if no agent has anything to fix. No I/O."""
 
-from typing import NamedTuple
-
+from sot_tui.base.records import Record
 from sot_tui.fleet.lifecycle.phases import Phase
 from sot_tui.fleet.queries.branch_titles import find_agent_on_branch
 from sot_tui.screens.merges import obstacle_text
@@ -11,7 +10,7 @@ lazy from sot_tui.screens.merges.proposal import MergeProposal
 lazy from sot_tui.screens.window_state import MachineState
 
 
-class WayOn(NamedTuple):
+class WayOn(Record):
     """The task that the dialog's button unblocks or else opens in the review, and the button's label."""
 
     line: AgentListEntry

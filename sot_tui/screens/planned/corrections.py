@@ -22,7 +22,7 @@ def _cycle[T](choices: Sequence[T], current: T) -> T:
 def change_list(request: PlanTasks, **changes: Any) -> PlanTasks:
     """Change these fields of the request's task list."""
     source = request.source or TaskList()
-    return replace(request, source=source._replace(**changes))
+    return replace(request, source=source.replace(**changes))
 
 
 def choose_next_run(request: PlanTasks, reading: ListReport) -> PlanTasks:

@@ -15,7 +15,7 @@ def fill_in_defaults(request: PlanTasks, plan: TaskPlan) -> PlanTasks:
     # The list's file may be edited before the user confirms, so keep the text that was read.
     read_text = plan.reading.source.text if plan.reading else ""
     if request.source and read_text:
-        request = replace(request, source=request.source._replace(text=read_text))
+        request = replace(request, source=request.source.replace(text=read_text))
     if request.time_limit is None and plan.time_limit is not None:
         request = replace(request, time_limit=plan.time_limit if plan.is_time_limit_set else TIME_LIMITS[0])
     if not request.tries and any(task.has_worktree for task in plan.tasks):

@@ -3,8 +3,9 @@
 import os
 from collections.abc import Callable
 from dataclasses import replace
-from typing import Any, NamedTuple
+from typing import Any
 
+from sot_tui.base.records import Record
 from sot_tui.engine.client import CompareWithClone, PlanTasks, ProposeCopy, ReadProjectQuestion, TaskPlan
 from sot_tui.screens.dialogs.project import ask_if_due, open_project_dialog
 from sot_tui.screens.merges.target_picker import MachinePicker
@@ -15,7 +16,7 @@ lazy from sot_tui.screens.base_screen import BaseScreen
 lazy from sot_tui.screens.window_state import MachineState
 
 
-class Place(NamedTuple):
+class Place(Record):
     """The machine on which a plan's tasks run, and their folder there."""
 
     machine: MachineState

@@ -249,7 +249,7 @@ class PlanDialog(PlanView[str | Unplanned]):
         if source:
             # Where the user chose nothing, the engine chose from the list's shape. Store the choices that were shown.
             as_read = self.reading.source
-            source = source._replace(run=as_read.run, nested=as_read.nested)
+            source = source.replace(run=as_read.run, nested=as_read.nested)
         self.show_step(f"Sending to {self.request.machine} …" if self.request.machine else "")
         plan = await machine_state.client.run_command(replace(self.request, source=source, awaits_base=awaits_base))
         self.show_step("")

@@ -1,21 +1,21 @@
 """The rows of the plan dialog's list, and how each is drawn. No I/O."""
 
 from collections.abc import Mapping, Sequence
-from typing import NamedTuple
 
+from sot_tui.base.records import Record
 from sot_tui.fleet.planned.task_list import ListLine, summarize_earlier_lines
 from sot_tui.fleet.planned.warnings.values import PlanWarning
 from sot_tui.screens import show
 from sot_tui.screens.widgets.lines import StyledTextSpan
 
 
-class FoldedLines(NamedTuple):
+class FoldedLines(Record):
     """One row for all the lines that were planned on an earlier day."""
 
     text: str
 
 
-class QuotedLine(NamedTuple):
+class QuotedLine(Record):
     """One screen line of a proposed list's text."""
 
     number: int
@@ -26,7 +26,7 @@ PlanRow = ListLine | FoldedLines | QuotedLine | PlanWarning | str
 """A string is a remark that does not fit below the list."""
 
 
-class RowText(NamedTuple):
+class RowText(Record):
     """The parts of one row of the list, not yet sanitized."""
 
     text: str

@@ -71,7 +71,7 @@ def describe_waits(plan: TaskPlan, reading: ListReport, now: float) -> dict[List
     for line, task in zip(task_lines, plan.tasks, strict=False):
         # A task that waits for another one of this plan names it by its number.
         name = number_by_folder.get(task.when.folder, task.when.name)
-        waits[line] = format_condition_in_plan(task.when._replace(name=name), now)
+        waits[line] = format_condition_in_plan(task.when.replace(name=name), now)
     return waits
 
 

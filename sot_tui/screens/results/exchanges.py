@@ -7,9 +7,9 @@ messages from other agents.
 import re
 from collections.abc import Iterable
 from dataclasses import replace
-from typing import NamedTuple
 
 from sot_tui.agents.transcripts.reading.entries import ANSWER, MAIL, PROMPT, TranscriptEntry
+from sot_tui.base.records import Record
 from sot_tui.base.task_text import BRANCH_UPKEEP_PROMPT
 from sot_tui.comm.report_line import find_report
 from sot_tui.engine.client import EngineClient, ReadConversationPage
@@ -31,7 +31,7 @@ _FAILURE_PROMPTS = {
 """The starts of our prompts that ask for more work, each with what a task's page says in its place."""
 
 
-class Exchange(NamedTuple):
+class Exchange(Record):
     """A prompt of the user's, and the agent's final answer."""
 
     prompt: str
@@ -62,7 +62,7 @@ def pair_prompts_with_answers(entries: Iterable[TranscriptEntry]) -> list[Exchan
                 exchanges.append(Exchange(entry.text, key=entry.key))
         elif entry.kind == MAIL and is_answering_user and exchanges[-1].answer:
             # What the agent says after a peer's message answers that message, not the user's prompt.
-            exchanges[-1] = exchanges[-1]._replace(answer=answer_before_wake or exchanges[-1].answer)
+            exchanges[-1] = exchanges[-1].replace(answer=answer_before_wake or exchanges[-1].answer)
             # But an agent that was waiting for the message has yet to give its answer.
             report = find_report(exchanges[-1].answer)
             is_answering_user = bool(report and report.waits)
@@ -72,9 +72,9 @@ def pair_prompts_with_answers(entries: Iterable[TranscriptEntry]) -> list[Exchan
             # ended the user's turn, and the second is only a remark such as "Checking my mail". The first is kept, so
             # that the branch above can restore it.
             answer_before_wake = exchanges[-1].answer if previous_kind == ANSWER else ""
-            exchanges[-1] = exchanges[-1]._replace(answer=entry.text)
+            exchanges[-1] = exchanges[-1].replace(answer=entry.text)
         elif entry.kind == ANSWER and has_read_mail:
-            exchanges[-1] = exchanges[-1]._replace(after_mail=entry.text)
+            exchanges[-1] = exchanges[-1].replace(after_mail=entry.text)
         previous_kind = entry.kind
     # A command such as /model gets no answer, and is not what the user asked for.
     return [exchange for exchange in exchanges if exchange.answer or not exchange.prompt.startswith("/")]
@@ -91,7 +91,7 @@ async def read_first_and_last_exchange(client: EngineClient, transcript: Transcr
         if len(opening) > 1:
             return opening[:1]
         # The turn is longer than both reads. Only its early messages were seen, and those are not its answer.
-        return [exchange._replace(answer="") for exchange in opening]
+        return [exchange.replace(answer="") for exchange in opening]
     if opening and opening[0].key == last.key:
         return [last]  # both reads found the same prompt, and the one from the end has its final answer
     return [*opening[:1], last]

@@ -7,8 +7,8 @@ The review shows it above the diff, and the pane beside the list shows its start
 from collections.abc import Iterable, Sequence
 from enum import Enum, auto
 from functools import lru_cache
-from typing import NamedTuple
 
+from sot_tui.base.records import Record
 from sot_tui.base.task_text import CONTEXT_START
 from sot_tui.comm.report_line import remove_keyword
 from sot_tui.fleet.checks.turn_end import describe_missing_report
@@ -67,7 +67,7 @@ class PartRole(Enum):
     OTHER = auto()
 
 
-class PagePart(NamedTuple):
+class PagePart(Record):
     """One section of a page. Its text is untrusted, and a part without any is left out."""
 
     label: str
@@ -106,7 +106,7 @@ class TaskPage:
         exchanges = await read_first_and_last_exchange(machine.client, transcript)
         if not any(exchange.answer for exchange in exchanges):
             last = exchanges.pop() if exchanges else Exchange("")
-            exchanges.append(last._replace(answer=session.answer))
+            exchanges.append(last.replace(answer=session.answer))
         messages = await read_task_messages(machine.client, line.agent)
         # Markdown is slow to import and to render. This fills the cache, from which the page is then drawn.
         await run_in_daemon_thread(lay_out_page, _list_exchanges(line, exchanges), width)
@@ -128,7 +128,7 @@ class TaskPage:
         now = machine.now()
         exchanges = _list_exchanges(line, self._exchanges if is_read else [])
         return [
-            _describe_obstacle(fleet, line, now)._replace(role=PartRole.OBSTACLE),
+            _describe_obstacle(fleet, line, now).replace(role=PartRole.OBSTACLE),
             *exchanges[:_EXCHANGE_PARTS],
             PagePart("Messages", describe_messages(fleet, line.agent, self._messages if is_read else [])),
             PagePart(
@@ -190,7 +190,7 @@ def _list_exchanges(line: AgentListEntry, exchanges: Sequence[Exchange]) -> list
         if number:
             parts += [prompt, answer]
         else:
-            parts += [prompt._replace(role=PartRole.PROMPT), answer._replace(role=PartRole.ANSWER)]
+            parts += [prompt.replace(role=PartRole.PROMPT), answer.replace(role=PartRole.ANSWER)]
     return parts
 
 
@@ -300,7 +300,7 @@ def lay_out_page_for_screen(parts: Iterable[PagePart], width: int, height: int) 
         rows += lay_out_page([start], width)
         below.remove(prompt)
         if start != prompt:
-            below.append(prompt._replace(label="Full prompt"))
+            below.append(prompt.replace(label="Full prompt"))
     return rows + lay_out_page(below, width)
 
 
@@ -314,7 +314,7 @@ def _cut_part(part: PagePart, width: int, max_rows: int) -> PagePart:
         return part
     *kept, last = rows[:max_rows]
     last = show.fit_to_width(f"{last} {show.ELLIPSIS}".lstrip(), cells)
-    return part._replace(text="\n".join((*kept, last)))
+    return part.replace(text="\n".join((*kept, last)))
 
 
 def lay_out_page(parts: Iterable[PagePart], width: int) -> list[PageRow]:

@@ -56,7 +56,7 @@ class CommentEditor:
 
     def _with_typed_text(self, comment: ReviewComment) -> ReviewComment:
         edits_finding = bool(comment.author) and comment.text != self.field.text
-        return comment._replace(text=self.field.text, edited=comment.edited or edits_finding)
+        return comment.replace(text=self.field.text, edited=comment.edited or edits_finding)
 
     async def edit_in_editor(self, machine_state: MachineState) -> None:
         error = await self.field.edit_in_editor(machine_state)
@@ -70,7 +70,7 @@ class CommentEditor:
         """
         comment = self._comments.by_id[self.editing_id]
         self.editing_id = ""
-        comment = self._with_typed_text(comment)._replace(draft=comment.draft and not is_finished)
+        comment = self._with_typed_text(comment).replace(draft=comment.draft and not is_finished)
         if comment.text.strip():
             self._comments.save_comment(comment)
         else:
@@ -170,10 +170,10 @@ class CommentActions(ActionGroup):
                 return
             path = view.get_path_and_line_at_cursor()[0]
             blob = next(file.blobs[1] for file in view.files if file.path == path)
-            new = create_empty_comment(path, view.selected_code_rows())._replace(blob=blob)
+            new = create_empty_comment(path, view.selected_code_rows()).replace(blob=blob)
             own = (old for old in self.comments.by_id.values() if not (old.sent or old.author))
             # A comment of the user's on the same lines is reopened, so that they do not get a second one.
-            comment = next((old for old in own if old[1:6] == new[1:6]), new)
+            comment = next((old for old in own if (old.place, old.quote) == (new.place, new.quote)), new)
         if self.findings.scroll_to_unseen_part(comment):
             return
         if comment.path not in view.rows and not comment.author:
@@ -186,7 +186,7 @@ class CommentActions(ActionGroup):
     def action_untested(self) -> None:
         """Put a comment that asks for a test on each untested change that has no unsent comment yet."""
         view = self.diff
-        taken = {old[1:5] for old in self.comments.by_id.values() if not old.sent}
+        taken = {old.place for old in self.comments.by_id.values() if not old.sent}
         blobs = {file.path: file.blobs[1] for file in view.files}
         count = 0
         for hunk in view.untested:
@@ -194,9 +194,9 @@ class CommentActions(ActionGroup):
             if not rows:
                 continue
             new = create_empty_comment(hunk.path, rows)
-            if new[1:5] not in taken:
+            if new.place not in taken:
                 count += 1
-                new = new._replace(id=f"{new.id}{count}", text=_TEST_REQUEST, draft=False, blob=blobs[hunk.path])
+                new = new.replace(id=f"{new.id}{count}", text=_TEST_REQUEST, draft=False, blob=blobs[hunk.path])
                 self.comments.save_comment(new)
         self.redraw()
         send = key_label_for("send", KeyContext.CHANGES)

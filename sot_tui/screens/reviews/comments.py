@@ -92,7 +92,7 @@ class ReviewComments:
             self._save_task = asyncio.create_task(self._save_unsaved_review_changes())
 
     def delete_comment(self, comment: ReviewComment) -> None:
-        self.save_comment(comment._replace(text=""))
+        self.save_comment(comment.replace(text=""))
         del self.by_id[comment.id]
 
     async def _save_unsaved_review_changes(self) -> None:
@@ -132,7 +132,7 @@ class ReviewComments:
             if comment.sent or is_summary:
                 self.delete_comment(comment)
             elif comment in ready:
-                self.save_comment(comment._replace(sent=sent))
+                self.save_comment(comment.replace(sent=sent))
         self._machine_state.show_success(
             describe_successful_send(outcome, pluralize(len(ready), "comment"), line.caption)
         )
@@ -169,5 +169,5 @@ async def move_comments_with_their_lines(comments: ReviewComments, loaded: Loade
             current = comments.by_id.get(comment.id)  # its text may have been edited meanwhile
             if moved and current:
                 comments.save_comment(
-                    current._replace(path=file.path, blob=file.blobs[1], first=moved[0], last=moved[1])
+                    current.replace(path=file.path, blob=file.blobs[1], first=moved[0], last=moved[1])
                 )

@@ -8,7 +8,7 @@ from bisect import bisect_left
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from itertools import chain, groupby, islice, repeat
-from typing import ClassVar, NamedTuple
+from typing import ClassVar
 lazy import re
 
 from rich.cells import chop_cells
@@ -18,6 +18,7 @@ lazy from textual.strip import Strip
 
 from sot_tui.base.errors import SotError
 from sot_tui.base.plurals import pluralize
+from sot_tui.base.records import Record
 from sot_tui.git import diff, summary
 from sot_tui.git.reviews.comments import find_diff_line_for_comment
 from sot_tui.screens import show
@@ -46,7 +47,7 @@ _PAGE = -1
 """Stands for a file's number in the rows of the page, which come before all files."""
 
 
-class DiffScreenRow(NamedTuple):
+class DiffScreenRow(Record):
     """Records which file and diff line one row on the screen shows."""
 
     file: int
@@ -65,7 +66,7 @@ class DiffScreenRow(NamedTuple):
         return self.file, self.row
 
 
-class _CodeRun(NamedTuple):
+class _CodeRun(Record):
     """Neighbouring characters of a line of code that look alike."""
 
     text: str
@@ -73,7 +74,7 @@ class _CodeRun(NamedTuple):
     is_changed_word: bool
 
 
-class _SourceLine(NamedTuple):
+class _SourceLine(Record):
     """Where a line of a diff is in the whole file, which is highlighted in batches of lines."""
 
     blob: str

@@ -38,7 +38,7 @@ class FindingTriage:
     def toggle_kept(self, comment: ReviewComment) -> None:
         """Keep a finding and go to the next, or make a kept one undecided again. An unread part is shown instead."""
         if not self.scroll_to_unseen_part(comment):
-            self._comments.save_comment(comment._replace(draft=not comment.draft))
+            self._comments.save_comment(comment.replace(draft=not comment.draft))
             self._redraw_comments()
             if comment.draft:
                 self.go_to_next(self._view.cursor_screen_row_index)

@@ -1,25 +1,25 @@
 """Fetches diffs and file contents from the engine of an agent's machine, and parses them for display."""
 
 from dataclasses import replace
-from typing import NamedTuple
 
 from sot_tui.base.errors import UnreadableError
+from sot_tui.base.records import Record
 from sot_tui.engine.client import DiffResult, EngineClient, ReadDiff, ReadFileLinesForDiff
-from sot_tui.git import diff
+from sot_tui.git.diff import DiffLine, parse_patches
 from sot_tui.git.reviews.values import DiffRange, ReviewDiff, ReviewedVersion
 from sot_tui.git.status import GitStatus
 from sot_tui.screens.reviews.threads import run_in_daemon_thread
 lazy from sot_tui.git.decisions.decisions import Decision
 
 
-class LoadedDiff(NamedTuple):
+class LoadedDiff(Record):
     """A diff that is ready to be displayed, with the git status that it belongs to."""
 
     status: GitStatus
     version: ReviewedVersion
     """Empty unless the diff could be read."""
     diff: ReviewDiff
-    rows: dict[str, list[diff.DiffLine]]
+    rows: dict[str, list[DiffLine]]
     """The parsed lines of each file, by path."""
 
 
@@ -67,11 +67,11 @@ class DiffLoader:
             result = await self._read_older_changes(result)
         if result.diff is not None:
             files = sorted(result.diff.files, key=lambda entry: entry.file.path not in self.first_paths)
-            ordered = result.diff._replace(files=tuple(files))
+            ordered = result.diff.replace(files=tuple(files))
             return LoadedDiff(result.status, result.shown, ordered, await run_in_daemon_thread(_parse_diff, ordered))
         # The engine sends no diff if the version that we named is still the current one.
         if current and not result.error:
-            return current._replace(status=result.status, version=result.shown)
+            return current.replace(status=result.status, version=result.shown)
         return make_empty_diff_with_note(f"{self.folder}: {result.error}", result.status)
 
     async def _read_older_changes(self, empty: DiffResult) -> DiffResult:
@@ -90,7 +90,7 @@ class DiffLoader:
             return empty
         if older.status.version != empty.status.version:
             note = ""  # the files changed between the two reads, so the note may no longer be true
-        return replace(older, diff=older.diff._replace(note=note))
+        return replace(older, diff=older.diff.replace(note=note))
 
     async def load_file_lines(self, blob: str, start: int, count: int) -> tuple[str, ...]:
         """Return `count` lines of a file from index `start`, or all the rest for 0. Raises UnreadableError."""
@@ -100,5 +100,5 @@ class DiffLoader:
         return result.lines
 
 
-def _parse_diff(review_diff: ReviewDiff) -> dict[str, list[diff.DiffLine]]:
-    return {entry.file.path: diff.parse_patches(entry.file, entry.patches) for entry in review_diff.files}
+def _parse_diff(review_diff: ReviewDiff) -> dict[str, list[DiffLine]]:
+    return {entry.file.path: parse_patches(entry.file, entry.patches) for entry in review_diff.files}

@@ -1,8 +1,8 @@
 """The task that the review shows, with the parts that load it and act on it. The next task gets new ones."""
 
 from collections.abc import Callable
-from typing import NamedTuple
 
+from sot_tui.base.records import Record
 from sot_tui.fleet.status.reviews import NO_REVIEW, AgentReview
 from sot_tui.screens.reviews.comment_actions import CommentActions
 from sot_tui.screens.reviews.comments import ReviewComments
@@ -21,7 +21,7 @@ lazy from sot_tui.screens.reviews.review_pass import ReviewPass
 lazy from sot_tui.screens.text_box.box import TextBox
 
 
-class ReviewSurface(NamedTuple):
+class ReviewSurface(Record):
     """What all tasks of a round share: the screen, its widgets, and the methods by which a task has it redrawn."""
 
     screen: BaseScreen[None]

@@ -67,7 +67,7 @@ class DiffReloader(ActionGroup):
         # has failed before.
         if status and status.at >= shown.at and not (self._is_user_busy or self._lock.locked()):
             if status.version == shown.version:
-                self.shown = self.shown._replace(status=status)
+                self.shown = self.shown.replace(status=status)
             elif status.at > shown.at and status.version != self._failed_at_version:
                 self.action_reload(by_user=False)
 

@@ -7,9 +7,9 @@ joins it.
 from collections.abc import Callable, Iterable, Iterator
 from enum import Enum
 from functools import partial
-from typing import NamedTuple
 
 from sot_tui.base.plurals import pluralize
+from sot_tui.base.records import Record
 from sot_tui.fleet.lifecycle.phases import Phase, TaskStatus
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
@@ -30,7 +30,7 @@ class Verdict(Enum):
     SKIPPED = "Skipped"
 
 
-class DecidedTask(NamedTuple):
+class DecidedTask(Record):
     key: str
     verdict: Verdict
     status: TaskStatus

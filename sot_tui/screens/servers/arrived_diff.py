@@ -27,7 +27,8 @@ def parse_arrived_diff(arrival: Arrival) -> dict[str, list[diff.DiffLine]]:
     """Return each file's lines by its path. Blocks. Raises UnreadableError."""
     too_long = diff.DiffLine(diff.NOTE, f"Too long. Run: {arrival.diff_command}")
     rows = {}
-    for file, patches, *_ in arrival.files:
+    for entry in arrival.files:
+        file, patches = entry.file, entry.patches
         is_left_out = not patches and (file.added or file.removed)
         rows[file.path] = [too_long] if is_left_out else diff.parse_patches(file, patches)
     return rows

@@ -34,7 +34,7 @@ _FRAME_ROWS = 9
 """The rows of the window that the facts and the status never get."""
 _ALWAYS = frozenset({"back", "help", "up", "down", "page_up", "page_down", "previous_button", "next_button"})
 _ACTIONS = frozenset({"confirm", "target", "undo", "reload"})
-_CHANGES = actions.find_action(KeyContext.AGENTS, "changes")._replace(help="Read the changes that have arrived.")
+_CHANGES = actions.find_action(KeyContext.AGENTS, "changes").replace(help="Read the changes that have arrived.")
 """The dialog has the keys of a merge, and borrows the one that shows changes in the list."""
 _REMEDIES = {
     Remedy.RETRY: ("reload", "look again"),

@@ -5,7 +5,6 @@ import shlex
 from collections.abc import Collection, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field as dataclass_field
-from typing import NamedTuple
 
 from textual.content import Content
 
@@ -13,6 +12,7 @@ from sot_tui.agents import arguments, catalog
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.permission_modes import SANDBOX, USUAL
 from sot_tui.base.paths import split_worktree_path
+from sot_tui.base.records import Record
 from sot_tui.base.task_text import make_unique, make_worktree_name
 from sot_tui.base.user_input import RemoteEnvironmentVariables, resolve_typed_path, split_shell_command as command_words
 from sot_tui.engine.client import CreateRow, FolderSuggestions, StartRowResult, format_command_failure
@@ -58,7 +58,7 @@ def _split_unfinished(command: str) -> tuple[str, ...]:
         return tuple(command.split())
 
 
-class FormError(NamedTuple):
+class FormError(Record):
     """An error message for the form, and the field that caused it."""
 
     field: str

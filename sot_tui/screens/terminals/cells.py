@@ -14,7 +14,6 @@ from collections.abc import Callable, Sequence
 from functools import lru_cache, reduce
 from itertools import groupby
 from operator import itemgetter
-from typing import NamedTuple
 
 from rich.cells import cell_len
 from rich.segment import Segment
@@ -24,6 +23,7 @@ from textual.filter import LineFilter
 from textual.strip import Strip
 lazy from rich.console import Console
 
+from sot_tui.base.records import Record
 from sot_tui.screens import letters
 from sot_tui.screens.internals.widgets import get_color_system, set_sgr_codes
 from sot_tui.screens.terminals.spacing_marks import SpreadRow, spread_row
@@ -45,7 +45,7 @@ _ATTRIBUTES = itemgetter(slice(1, None))
 _HEX_COLOUR = re.compile("[0-9a-f]{6}")
 
 
-class StyledColumnRange(NamedTuple):
+class StyledColumnRange(Record):
     """A range of columns with an overlay style, such as a selection. `end` is exclusive."""
 
     start: int

@@ -4,9 +4,9 @@ Contrast is measured as the WCAG ratio. An agent may have chosen its colours for
 different themes share its terminal. They are then lightened or darkened until they are readable.
 """
 
-from typing import NamedTuple
-
 from textual.color import BLACK, WHITE, Color
+
+from sot_tui.base.records import Record
 
 MIN_CONTRAST = 4.5
 _MIN_FAINT_CONTRAST = 3.0
@@ -20,7 +20,7 @@ _LIGHT = (
 )
 
 
-class TerminalPalette(NamedTuple):
+class TerminalPalette(Record):
     """The colours used to draw an agent's terminal in one theme."""
 
     background: Color
@@ -54,7 +54,7 @@ class TerminalPalette(NamedTuple):
         return foreground, background
 
 
-class OuterPalette(NamedTuple):
+class OuterPalette(Record):
     """Leaves the default and the 16 colours to the user's terminal, whose background may be unknown."""
 
     background: Color | None

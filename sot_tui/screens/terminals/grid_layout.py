@@ -5,8 +5,8 @@ that, and they then crop their terminals.
 """
 
 import math
-from typing import NamedTuple
 
+from sot_tui.base.records import Record
 from sot_tui.screens.terminals.sizing import MIN_COLUMNS, MIN_ROWS
 
 MIN_TILES = 2
@@ -16,7 +16,7 @@ _FRAME_CELLS = 2
 _MIN_CROPPED_ROWS = 8
 
 
-class GridArea(NamedTuple):
+class GridArea(Record):
     """The cells that the tiles share."""
 
     width: int

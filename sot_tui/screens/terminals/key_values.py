@@ -54,7 +54,7 @@ def parse_key_sequence(sequence: str, *, complete: bool = False) -> KeyPress | N
         return _parse_character(sequence)
     if len(sequence) == 2 and sequence[0] == "\x1b" and (complete or sequence[1] not in "[O"):
         key = _parse_character(sequence[1])
-        return None if key is None else key._replace(alt=True)
+        return None if key is None else key.replace(alt=True)
     if sequence == "\x1b[Z":
         return KeyPress("tab", shift=True)
     match = _KEY.fullmatch(sequence)
@@ -99,7 +99,7 @@ def _normalize_shift(key: KeyPress) -> KeyPress:
     if key.name in _NAMED or not key.shift:
         return key
     upper = key.name.upper()
-    return key._replace(name=upper if len(upper) == 1 else key.name, shift=False)
+    return key.replace(name=upper if len(upper) == 1 else key.name, shift=False)
 
 
 def format_textual_key_name(key: KeyPress) -> str:

@@ -1,10 +1,10 @@
 """Pure functions that find a dialog on a terminal's screen, and the rows that it and its options occupy."""
 
 from collections.abc import Mapping
-from typing import NamedTuple
 
 from rich.cells import cell_len
 
+from sot_tui.base.records import Record
 from sot_tui.engine.client import TerminalDialogContent
 from sot_tui.screens.answers import questions
 from sot_tui.wake.screen_lines import read_screen_lines
@@ -15,7 +15,7 @@ READ_SECS = 0.6
 """Answer keys are ignored for this long after a question appears, since nobody can read it faster."""
 
 
-class DetectedTerminalDialog(NamedTuple):
+class DetectedTerminalDialog(Record):
     """A dialog found on a terminal's screen, with its position."""
 
     question: questions.AgentQuestion
@@ -41,7 +41,7 @@ def detect_dialog_on_screen(screen: ScreenSnapshot) -> DetectedTerminalDialog | 
         rows = range(max(row for row, text in enumerate(texts) if text) + 1)
     options = zip(dialog.keys, questions.find_line_range_of_each_option(dialog), strict=False)
     return DetectedTerminalDialog(
-        questions.question_from_dialog(dialog)._replace(unfinished=unfinished),
+        questions.question_from_dialog(dialog).replace(unfinished=unfinished),
         rows,
         max(cell_len(texts[row].rstrip(" ─╌╭╮╰╯│")) for row in rows),
         {row_of_line[line]: key for key, lines in options for line in lines if line in row_of_line},

@@ -14,6 +14,7 @@ from typing import NamedTuple
 from textual.content import Content
 lazy from textual.widget import Widget
 
+from sot_tui.base.records import Record
 from sot_tui.fleet.values.requests import NON_BLOCKING
 from sot_tui.fleet.values.states import State
 from sot_tui.screens import show
@@ -46,7 +47,7 @@ class ShownQuestionState(NamedTuple):
         return self.question is not None and not self.question.is_from_screen
 
 
-class PlacedQuestion(NamedTuple):
+class PlacedQuestion(Record):
     """A shown question and its position. By default, there is no question."""
 
     shown: ShownQuestionState = ShownQuestionState()
@@ -54,7 +55,7 @@ class PlacedQuestion(NamedTuple):
     """The rows of the dashboard's window that the question occupies."""
 
 
-class PaneState(NamedTuple):
+class PaneState(Record):
     """What the pane shows during one redraw."""
 
     machine: MachineState

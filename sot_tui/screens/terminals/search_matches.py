@@ -5,8 +5,8 @@ from bisect import bisect_right
 from collections.abc import Iterable, Iterator, Sequence
 from enum import Enum, auto
 from itertools import accumulate
-from typing import NamedTuple
 
+from sot_tui.base.records import Record
 from sot_tui.base.text import make_search_pattern
 from sot_tui.screens.terminals.cells import get_row_text_and_character_columns
 lazy from sot_tui.engine.client import Cell
@@ -24,14 +24,14 @@ class SearchScope(Enum):
     EVERYTHING = auto()
 
 
-class SearchedRow(NamedTuple):
+class SearchedRow(Record):
     row_index: int
     cells: Sequence[Cell]
     wrapped: int
     """How many of its cells belong to a line that goes on in the next row, or 0."""
 
 
-class TerminalSearchMatch(NamedTuple):
+class TerminalSearchMatch(Record):
     """A search match on one row: its row index, counted from the start of the scrollback, and its columns."""
 
     row_index: int

@@ -1,11 +1,10 @@
 """Selects a word or a line of a terminal, and reads the text of a selection."""
 
-from typing import NamedTuple
-
 from textual import work
 from textual.message import Message
 
 from sot_tui.base.errors import SotError
+from sot_tui.base.records import Record
 from sot_tui.screens.terminals.live import AutoConnectingTerminalView
 from sot_tui.screens.terminals.picture import BEYOND_HISTORY, HISTORY_BATCH_ROWS
 from sot_tui.screens.terminals.viewport import BEYOND_ROW, CellPosition, TerminalRow, get_screen_row, list_history_rows
@@ -18,7 +17,7 @@ from sot_tui.screens.terminals.wrapped_lines import (
 )
 
 
-class _ClickedText(NamedTuple):
+class _ClickedText(Record):
     """A word or line that was selected by clicks. Its text may go on beyond the part that is in view."""
 
     selected_range: tuple[CellPosition, CellPosition]

@@ -6,10 +6,10 @@ own process agrees (`engine/terminals/capsule/windows.py`).
 
 import os
 from time import monotonic
-from typing import NamedTuple
 
 lazy from textual.timer import Timer
 
+from sot_tui.base.records import Record
 from sot_tui.screens.terminals.typing_session import can_type_to
 lazy from sot_tui.fleet.overview import AgentListEntry
 lazy from sot_tui.screens.terminals.view import TerminalView
@@ -24,7 +24,7 @@ PASSING_SECS = 1.0
 """An agent that is selected for a shorter time than this was only passed in the list."""
 
 
-class _WatchedPlace(NamedTuple):
+class _WatchedPlace(Record):
     """What a window has asked a watched terminal for. It asks again when any of this changes."""
 
     connection: int

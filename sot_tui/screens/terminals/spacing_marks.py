@@ -10,8 +10,8 @@ from collections.abc import Sequence
 from functools import lru_cache
 from itertools import pairwise
 from operator import attrgetter
-from typing import NamedTuple
 
+from sot_tui.base.records import Record
 from sot_tui.screens import letters
 from sot_tui.wake.cells import BLANK
 lazy from sot_tui.engine.client import Cell
@@ -19,7 +19,7 @@ lazy from sot_tui.engine.client import Cell
 _DATA = attrgetter("data")
 
 
-class SpreadRow(NamedTuple):
+class SpreadRow(Record):
     """A terminal row as it is drawn."""
 
     cells: Sequence[Cell]

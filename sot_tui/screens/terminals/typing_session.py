@@ -7,10 +7,10 @@ ended or shows a dialog, the keys are *held*: they reach neither the terminal no
 from collections.abc import Callable
 from functools import partial
 from time import monotonic
-from typing import NamedTuple
 
 from textual.content import Content
 
+from sot_tui.base.records import Record
 from sot_tui.engine.client import CommandOutcome, EnterTask, KeyPress
 from sot_tui.fleet.terminals import agent_kind_in_terminal, classify_terminal_program, describe_how_program_ended
 from sot_tui.fleet.values.requests import NON_BLOCKING
@@ -33,7 +33,7 @@ _USUAL_OPENING_SECS = 0.1
 """A terminal on this machine sends its first screen within this time."""
 
 
-class TerminalVisit(NamedTuple):
+class TerminalVisit(Record):
     """An agent's terminal, and how it was shown while the user typed in it."""
 
     agent: str
@@ -43,7 +43,7 @@ class TerminalVisit(NamedTuple):
     in_grid: bool = False
 
 
-class TypingPlace(NamedTuple):
+class TypingPlace(Record):
     """The widget in which the user types, and what its screen does on request."""
 
     screen: BaseScreen[None]

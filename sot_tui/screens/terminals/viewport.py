@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from itertools import groupby
 from typing import NamedTuple
 
+from sot_tui.base.records import Record
 from sot_tui.wake.cells import Cell
 lazy from sot_tui.engine.client import ScrollbackPage
 lazy from sot_tui.wake.terminal import ScreenSnapshot
@@ -33,14 +34,14 @@ class CellPosition(NamedTuple):
     column: int
 
 
-class ShownLine(NamedTuple):
+class ShownLine(Record):
     """The cells that one line of the widget shows, and the number of their row."""
 
     cells: CellRow
     row: int
 
 
-class Viewport(NamedTuple):
+class Viewport(Record):
     """The part of a terminal that is in view."""
 
     lines: Sequence[ShownLine] = ()

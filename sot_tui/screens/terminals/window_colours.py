@@ -75,7 +75,7 @@ class ColourReporter:
     async def _report(self, machine: MachineState, colours: DefaultColours) -> None:
         name = machine.name
         with suppress(SotError):
-            outcome = await machine.client.run_command(SetTerminalColours(*colours))
+            outcome = await machine.client.run_command(SetTerminalColours(colours.text, colours.background))
             if outcome.succeeded:
                 self._reported[name] = colours
                 return

@@ -2,8 +2,8 @@
 
 import asyncio
 from contextlib import suppress
-from typing import NamedTuple
 
+from sot_tui.base.records import Record
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.prompts.recipients import find_recipient_entry, get_prompt_draft
 from sot_tui.screens.terminals.typing_session import TerminalVisit, can_type_to
@@ -14,7 +14,7 @@ _LOAD_SECS = 10.0
 _POLL_SECS = 0.05
 
 
-class UserPlace(NamedTuple):
+class UserPlace(Record):
     """One build writes this and the next reads it, so every field needs a default."""
 
     agent: str = ""
@@ -59,12 +59,12 @@ def record_place(app: SotApp) -> UserPlace:
     )
     if nav.is_typing_into_agent_terminal:
         visit = nav.terminal.typing.visit
-        return place._replace(agent=visit.agent, in_terminal=True, full_screen=visit.full_screen, pair=visit.pair)
+        return place.replace(agent=visit.agent, in_terminal=True, full_screen=visit.full_screen, pair=visit.pair)
     if not can_restore_screen(app) or nav.terminal.typing.is_interrupted:
         return place
     if draft := nav.prompt_bar.draft_being_edited:
-        return place._replace(prompt_recipients=draft.recipients, prompt_draft=draft.id_shared_across_dashboards)
-    return place._replace(in_list=nav.list_has_focus())
+        return place.replace(prompt_recipients=draft.recipients, prompt_draft=draft.id_shared_across_dashboards)
+    return place.replace(in_list=nav.list_has_focus())
 
 
 async def restore_place(app: SotApp, place: UserPlace) -> None:

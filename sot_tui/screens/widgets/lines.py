@@ -19,6 +19,7 @@ from textual.strip import Strip
 lazy from textual import events
 lazy from textual.binding import BindingType
 
+from sot_tui.base.records import Record
 from sot_tui.screens import actions, show
 from sot_tui.screens.show import cell_width as cells
 from sot_tui.screens.widgets.step_keys import ScrollKeysMixin
@@ -86,7 +87,7 @@ class _LineNumberKeyIndex(Mapping[str, int]):
         return iter(self._keys)
 
 
-class _LinePositionsSnapshot(NamedTuple):
+class _LinePositionsSnapshot(Record):
     """A snapshot of which line is on which screen row."""
 
     top: int
@@ -101,7 +102,7 @@ class _LinePositionsSnapshot(NamedTuple):
         return self.keys[line] if row >= self.top and line < len(self.keys) else None
 
 
-class _LineSpansAndStyle(NamedTuple):
+class _LineSpansAndStyle(Record):
     """Everything that decides how a line looks. `base` is the cursor's or the hover's component class, or ""."""
 
     spans: tuple[StyledTextSpan, ...]

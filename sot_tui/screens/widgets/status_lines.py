@@ -1,11 +1,11 @@
 """Status widgets shared by screens: the message line, the key hints and the lock banner."""
 
 from collections.abc import Iterable
-from typing import NamedTuple
 
 from textual.content import Content
 from textual.screen import Screen
 
+from sot_tui.base.records import Record
 from sot_tui.keys.everyday import KEY_LINE_ORDER
 from sot_tui.screens import actions, show
 from sot_tui.screens.widgets.status_message import choose_status_message
@@ -156,7 +156,7 @@ class KeyHintLine(show.ClickableButtonLine):
     on_mount = on_resize
 
 
-class _KeyHint(NamedTuple):
+class _KeyHint(Record):
     action: actions.UserAction
     text: Content
 

@@ -72,7 +72,7 @@ def _prepend_root_cause_finding(
 
     return [
         cause,
-        *(finding._replace(step=cause.step) if is_caused_by_blocked_path(finding) else finding for finding in findings),
+        *(finding.replace(step=cause.step) if is_caused_by_blocked_path(finding) else finding for finding in findings),
     ]
 
 

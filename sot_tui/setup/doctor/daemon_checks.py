@@ -2,11 +2,11 @@
 
 import os
 from collections.abc import Sequence
-from typing import NamedTuple
 
 from sot_tui.base import about, machine_name, paths
 from sot_tui.base.clock import format_age
 from sot_tui.base.errors import SotError
+from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
 from sot_tui.client import client as wire, daemon_lock, endpoints, topology, versions
 from sot_tui.client.endpoints import SshEndpoint
@@ -261,7 +261,7 @@ def _assess_incoming_links(status: LinkStatus) -> DoctorFinding:
     return warn("links", fact, f"ssh -- {quote_for_shell(status.missing[0])} sot-tui doctor")
 
 
-class ServiceDiagnostics(NamedTuple):
+class ServiceDiagnostics(Record):
     """The facts about the daemon's service file that `doctor` reports on."""
 
     path: str

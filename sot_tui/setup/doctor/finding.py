@@ -6,11 +6,11 @@ features and internal checks that passed.
 
 import os
 from enum import Enum
-from typing import NamedTuple
 lazy import shlex
 
 from sot_tui.agents.catalog import BUILT_IN
 from sot_tui.base.plurals import pluralize
+from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
 lazy from sot_tui.base.config import Config
 lazy from sot_tui.comm.home import CommHome
@@ -91,7 +91,7 @@ class FindingLevel(Enum):
     """Something is broken until the user fixes it."""
 
 
-class DoctorFinding(NamedTuple):
+class DoctorFinding(Record):
     """One result of a `doctor` check."""
 
     level: FindingLevel
@@ -117,7 +117,7 @@ def fault(what: str, fact: str, step: str = "") -> DoctorFinding:
     return DoctorFinding(FindingLevel.FAULT, what, fact, step)
 
 
-class DoctorCheckInputs(NamedTuple):
+class DoctorCheckInputs(Record):
     """The inputs of every `doctor` check: the comm home, the settings and the host name."""
 
     home: CommHome
@@ -127,7 +127,7 @@ class DoctorCheckInputs(NamedTuple):
     """Why the host name could not be determined; empty if it could."""
 
 
-class PathStatResult(NamedTuple):
+class PathStatResult(Record):
     """The result of calling stat on a path."""
 
     error: str = ""
@@ -140,7 +140,7 @@ class PathStatResult(NamedTuple):
     """The broken symlink at or above the path; empty if there is none."""
 
 
-class FreeSpace(NamedTuple):
+class FreeSpace(Record):
     """The space available to this user on a file system."""
 
     free_bytes: int
@@ -148,7 +148,7 @@ class FreeSpace(NamedTuple):
     """Free inodes; None if the file system does not count them."""
 
 
-class PathReadError(NamedTuple):
+class PathReadError(Record):
     why: str
     errno: int = 0
 

@@ -5,7 +5,8 @@ These only read the agent's settings. `doctor --try` tests a real session.
 
 import os
 from collections.abc import Mapping
-from typing import NamedTuple
+
+from msgspec.structs import astuple
 
 from sot_tui.agents import abilities, catalog, start_options
 from sot_tui.agents.catalog import BUILT_IN, PROTOCOL_AGENTS
@@ -13,6 +14,7 @@ from sot_tui.agents.channels.plugin_errors import read_plugin_error
 from sot_tui.agents.sessions.discovery import SessionScanner
 from sot_tui.base import processes, program
 from sot_tui.base.errors import SotError
+from sot_tui.base.records import Record
 from sot_tui.hooks import disabled_hooks, hook_entries, install_targets, plugin, settings as hook_settings, skills
 from sot_tui.hooks.install_targets import InstallTarget
 from sot_tui.notify import settings as notifier
@@ -34,7 +36,7 @@ lazy from sot_tui.comm.home import CommHome
 _FALLBACK = "prompts are typed, and only into agents started here"
 
 
-class HookInstallStatus(NamedTuple):
+class HookInstallStatus(Record):
     """How many of sot-tui's hooks are installed in one agent's settings."""
 
     agent: str
@@ -124,11 +126,11 @@ def _check_account_hooks_and_skills(
     home: CommHome, target: InstallTarget, hooks: HookInstallStatus
 ) -> list[DoctorFinding]:
     """Check that one account's hooks are installed and enabled, and then its skills and other files."""
-    finding = assess_hook_installation(hooks)._replace(what=f"hooks of {target.agent_key_and_account}")
+    finding = assess_hook_installation(hooks).replace(what=f"hooks of {target.agent_key_and_account}")
     if not hooks.has_folder:
         return [finding]
     disabled = [
-        warn(finding.what, *blocker)
+        warn(finding.what, *astuple(blocker))
         for blocker in disabled_hooks.find_settings_that_disable_hooks(home, target.environ, target.definition)
     ]
     if finding.level is not FindingLevel.OK:
@@ -163,8 +165,8 @@ def _read_hook_status(home: CommHome, target: InstallTarget) -> HookInstallStatu
         total = len(hook_entries.list_hook_entries_to_install(current, agent, notify=notify))
         differs = hook_entries.are_hooks_outdated(current, agent, program, notify=notify)
     except SotError as error:
-        return status._replace(error=error.message)
-    return status._replace(missing=len(missing), total=total, differs=differs)
+        return status.replace(error=error.message)
+    return status.replace(missing=len(missing), total=total, differs=differs)
 
 
 def check_agent_start_options(

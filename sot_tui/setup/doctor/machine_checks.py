@@ -4,11 +4,11 @@ import os
 import stat
 from collections.abc import Sequence
 from contextlib import suppress
-from typing import NamedTuple
 
 from sot_tui.base import about, crash_log, paths, program
 from sot_tui.base.clock import CLOCK_SLACK_SECS, format_age, parse_timestamp
 from sot_tui.base.program import BIN_VARIABLE, NAME
+from sot_tui.base.records import Record
 from sot_tui.comm import names, registry
 from sot_tui.comm.mounts import NETWORK_TYPES, Mount
 from sot_tui.comm.registry import LIVE_SECS, Registry
@@ -33,7 +33,7 @@ RECENT_SECS = 7 * 86400
 """An older crash is still mentioned, but is no longer a warning."""
 
 
-class TimestampFromOtherProcess(NamedTuple):
+class TimestampFromOtherProcess(Record):
     """A timestamp written by another process or machine, to compare with the local clock."""
 
     source: str
@@ -77,7 +77,7 @@ def check_scripts(home: CommHome) -> DoctorFinding:
     finding = assess_installed_scripts(status)
     if status.state is not ScriptsInstallState.MISSING:
         return finding
-    return finding._replace(quiet=bool(missing_steps.find_accounts_without_hooks(home, os.environ, notify=False)))
+    return finding.replace(quiet=bool(missing_steps.find_accounts_without_hooks(home, os.environ, notify=False)))
 
 
 def check_clock(home: CommHome, snapshot: Registry | registry.RegistryReadFailed) -> DoctorFinding:

@@ -2,9 +2,9 @@
 
 import os
 from contextlib import suppress
-from typing import NamedTuple
 
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.records import Record
 from sot_tui.setup.doctor.finding import DoctorCheckInputs, DoctorFinding, fault, ok, warn
 from sot_tui.setup.terminal_locale import is_utf8_locale
 from sot_tui.setup.tmux_clipboard import EnclosingTmux, query_tmux
@@ -14,7 +14,7 @@ FULL_LAYOUT_SIZE = (80, 24)
 """In (columns, lines): the dashboard's minimum size, and the size that its full layout needs."""
 
 
-class TerminalCapabilities(NamedTuple):
+class TerminalCapabilities(Record):
     """The capabilities of the terminal that the dashboard would run in."""
 
     is_tty: bool

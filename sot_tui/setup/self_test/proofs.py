@@ -52,7 +52,7 @@ def run_self_test(environ: Mapping[str, str]) -> list[DoctorFinding]:
     findings.append(_try_confinement(environ))
     return [
         _describe_system(),
-        *(item._replace(fact=_redact_paths_in_error(item.fact, folder, environ)) for item in findings),
+        *(item.replace(fact=_redact_paths_in_error(item.fact, folder, environ)) for item in findings),
     ]
 
 

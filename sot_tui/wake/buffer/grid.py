@@ -486,7 +486,7 @@ class ScreenGrid(CursorMovements):
             rows, x, y = self.resizer.fit_main(ScreenContents(rows, *self._main_position), self.columns, self.lines)
             self.resizer.forget_cut_text()
             if self._main_cursor:
-                self._main_cursor = self._main_cursor._replace(x=x, y=y)
+                self._main_cursor = self._main_cursor.replace(x=x, y=y)
         self.rows = rows
         self.main_rows = None
         self._cancel_pending_wrap()

@@ -1,14 +1,14 @@
 """Remembers where a line editor began its input, while the screen scrolls or is reflowed."""
 
 from itertools import islice
-from typing import NamedTuple
 
+from sot_tui.base.records import Record
 from sot_tui.wake.buffer.reflow import group_rows_by_line, join_rows, measure_text
 lazy from sot_tui.wake.buffer.grid import ScreenGrid
 lazy from sot_tui.wake.cells import Cell
 
 
-class LineBeforeInput(NamedTuple):
+class LineBeforeInput(Record):
     """The line above a line editor's prompt."""
 
     number: int

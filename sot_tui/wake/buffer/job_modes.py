@@ -1,8 +1,8 @@
 """Takes the modes that a shell's job has left behind off the screen, and puts them back if the job continues."""
 
 import re
-from typing import NamedTuple
 
+from sot_tui.base.records import Record
 from sot_tui.wake.buffer.movements import ALTERNATE_MODES, CURSOR, KEYPAD, MOUSE_MODES, WRAP, SavedCursor
 lazy from sot_tui.wake.buffer.grid import ScreenGrid
 lazy from sot_tui.wake.buffer.screen_rows import GridRow
@@ -13,19 +13,19 @@ _KEYPAD_SEQUENCE = re.compile(rb"\x1b[=>]")
 _MARGINS_SEQUENCE = re.compile(rb"\x1b\[[0-9;]*r")
 
 
-class ScreenModes(NamedTuple):
+class ScreenModes(Record):
     modes: frozenset[int]
     cursor_shape: int
     margins: tuple[int, int] | None
     is_alternate: bool
 
 
-class _AlternateScreen(NamedTuple):
+class _AlternateScreen(Record):
     rows: list[GridRow]
     cursor: SavedCursor
 
 
-class Leftovers(NamedTuple):
+class Leftovers(Record):
     """What was taken from a job."""
 
     switched_modes: frozenset[int]

@@ -4,10 +4,9 @@ Nothing here changes a cell. Where terminals differ, we follow tmux. Positions o
 method raises. After a write to the last column the cursor is at `x == columns`, with a wrap pending.
 """
 
-from typing import NamedTuple
-
 from pyte.screens import Screen
 
+from sot_tui.base.records import Record
 lazy from sot_tui.wake.buffer.screen_rows import GridRow
 lazy from sot_tui.wake.cells import CellPalette, CellStyle
 
@@ -29,7 +28,7 @@ MOUSE_MODES = frozenset({9, 1000, 1001, 1002, 1003})
 ALTERNATE_MODES = frozenset({47, 1047, 1049})
 
 
-class SavedCursor(NamedTuple):
+class SavedCursor(Record):
     """The cursor state that DECSC saves and DECRC restores."""
 
     x: int

@@ -139,7 +139,7 @@ def install(tmp_path, name, version):
     [("9.0.0", "hi", True), ("9.0.0", "", False), (versions.TESTED["pi"], "hi", False)],
 )
 def test_missing_log_counts_only_after_a_task_and_for_an_untested_version(tmp_path, version, task, is_warned):
-    agent = make_agent("pi", "idle", task)._replace(recorded_turn=AgentTurn(TurnState.FINISHED, TurnMark(1, 100)))
+    agent = make_agent("pi", "idle", task).replace(recorded_turn=AgentTurn(TurnState.FINISHED, TurnMark(1, 100)))
     doubts = format_warnings.TerminalDoubts(lacks_log=format_warnings.has_unlogged_task(agent, 200))
     environ = install(tmp_path, "pi", version)
     warnings = format_warnings.collect_warnings([agent], {agent.id: doubts}, catalog.BUILT_IN, environ, 200)

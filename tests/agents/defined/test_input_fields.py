@@ -18,7 +18,7 @@ DEFINED = ("aider", "crush", "vibe")
 
 
 def describe(mark=">", **keys):
-    return get_input_box_style(DEFINITIONS["vibe"]._replace(input=(("mark", mark), *keys.items())))
+    return get_input_box_style(DEFINITIONS["vibe"].replace(input=(("mark", mark), *keys.items())))
 
 
 def frame(*lines):

@@ -57,7 +57,7 @@ def test_rule_that_was_typed_does_not_end_the_box(agent, recorded):
 @screens("fresh", agent="qwen")
 @pytest.mark.parametrize("field", ["input", "titles"])
 def test_agent_whose_drafts_or_turns_are_unknown_is_never_typed_into(agent, recorded, field):
-    assert decide(DEFINITIONS[agent]._replace(**{field: ()}), recorded) == "no"
+    assert decide(DEFINITIONS[agent].replace(**{field: ()}), recorded) == "no"
 
 
 @screens(*FREE, agent="qwen")

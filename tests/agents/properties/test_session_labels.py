@@ -62,7 +62,7 @@ def test_labels_match_the_model_for_any_order_of_turn_starts_and_ends(
             if kind == "turn":
                 assert isinstance(what, int)
                 number += which != 2
-                event = PI_TURN._replace(completion_id=f"c{number}", user=f"words {what}")
+                event = PI_TURN.replace(completion_id=f"c{number}", user=f"words {what}")
                 plan = store.count_turn_and_plan_label_update(event)
                 assert plan[:2] == model.turn(event.completion_id, what)
                 if plan.refresh:

@@ -32,10 +32,10 @@ def test_listing_only_fails_if_the_agents_cannot_be_read(run, monkeypatch):
 def test_listing_cannot_be_overwritten_by_an_agents_text(run, monkeypatch):
     text = "a\rb"
     scene = Scene({"shop": "o"})
-    rows = {"shop": scene.fleet.rows["shop"]._replace(root=f"/{text}")}
+    rows = {"shop": scene.fleet.rows["shop"].replace(root=f"/{text}")}
     planned = {"t": make_task(short_name=text)}
     monkeypatch.setattr(
-        scan, "scan_fleet", lambda *_, **__: scene.fleet._replace(registry_entries={}, rows=rows, planned_tasks=planned)
+        scan, "scan_fleet", lambda *_, **__: scene.fleet.replace(registry_entries={}, rows=rows, planned_tasks=planned)
     )
     monkeypatch.setattr(
         labels,

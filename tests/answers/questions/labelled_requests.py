@@ -34,4 +34,4 @@ def request(entry, project, **fields):
         action = {"action": verb, "paths": tuple(text.split(" | ")), "lines": lines}
     options = ("Yes", "Yes, and don't ask again", "No")
     plain = PendingAgentRequest("id", "session", "hook", 0, "permission", "", (), options, folder=project.root)
-    return plain._replace(**action | fields)
+    return plain.replace(**action | fields)

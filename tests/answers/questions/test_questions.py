@@ -77,7 +77,7 @@ def test_one_answer_is_filed_even_if_many_race_or_the_mark_is_lost(pair):
                     fcntl.flock(marks, fcntl.LOCK_SH | fcntl.LOCK_NB)
             return super().open(path, flags)
 
-    home = get_current_comm_home()._replace(disk=ChecksLock())
+    home = get_current_comm_home().replace(disk=ChecksLock())
     name = pair[0].ask("@b")
     asked = questions.read_questions(home, "b")[name]
     with ThreadPoolExecutor(8) as pool:

@@ -30,7 +30,7 @@ async def test_long_question_is_not_answered_while_unread_or_by_a_held_key(monke
     async with open_scene({"api": "o"}, SIZE) as one:
         state = one.app.machine_state
         line = state.find_agent_list_entry("api-box")
-        question = questions.question_from_request(ASKED._replace(lines=tuple(map(str, range(60)))))
+        question = questions.question_from_request(ASKED.replace(lines=tuple(map(str, range(60)))))
         screen = full_screen_question.FullScreenQuestionScreen(state, line, question)
         monkeypatch.setattr(full_screen_question, "monotonic", lambda: state.dashboard.typed_at)
         one.app.notify("It would cover a line", timeout=600)
@@ -47,13 +47,13 @@ async def test_long_question_is_not_answered_while_unread_or_by_a_held_key(monke
             state.dashboard.typed_at = math.inf
             screen.action_answer("1")
             assert not chosen
-            many = ASKED._replace(options=("No, " + "really " * 40,) * 8)
-            for request in (many, many._replace(is_multi_select=True)):
+            many = ASKED.replace(options=("No, " + "really " * 40,) * 8)
+            for request in (many, many.replace(is_multi_select=True)):
                 screen._question = questions.question_from_request(request)
                 screen.on_resize()
                 screen.action_answer("8")
                 assert (chosen, state.dashboard.ticks.list_ticked_option_keys(screen._question)) == ([], ())
-            screen._question = questions.question_from_request(ASKED._replace(is_multi_select=True))
+            screen._question = questions.question_from_request(ASKED.replace(is_multi_select=True))
             screen.on_resize()
             screen.action_answer(questions.SUBMIT_KEY)
             assert (chosen, state.dashboard.last_outcome.message) == ([], guards.NOTHING_TICKED)
@@ -124,7 +124,7 @@ async def test_dialog_cannot_be_answered_if_its_agent_or_terminal_may_have_moved
         state.outage = None
         during_outage = pane.shown_question
         assert during_outage.question is None
-        one.engine.fleet = Scene({"api": "* Going on"}).fleet._replace(revision=99)
+        one.engine.fleet = Scene({"api": "* Going on"}).fleet.replace(revision=99)
         assert redraw(one, "api-box").question is None
         one.engine.fleet = blocked
         assert redraw(one, "api-box").question
@@ -170,7 +170,7 @@ async def test_request_drawn_out_of_sight_does_not_count_as_read(monkeypatch):
             assert not redraw(one, key).fully_visible
         pane.display = False
         assert not redraw(one, key).fully_visible
-        scene.fleet = asking(lines=("Allow Bash?", "command: git push"))._replace(revision=99)
+        scene.fleet = asking(lines=("Allow Bash?", "command: git push")).replace(revision=99)
         redraw(one, key)
         pane.display = True
         redraw(one, key, watched=False)
@@ -180,7 +180,7 @@ async def test_request_drawn_out_of_sight_does_not_count_as_read(monkeypatch):
         assert not view.all_seen
         assert redraw(one, key).fully_visible
 
-        mailed = ASKED._replace(channel="mail")
+        mailed = ASKED.replace(channel="mail")
         line = SimpleNamespace(state=State.BLOCKED, agent=SimpleNamespace(answerable_requests=lambda _: [mailed]))
         line.agent.work_folder = ""
         pane.is_entered = True
@@ -188,7 +188,7 @@ async def test_request_drawn_out_of_sight_does_not_count_as_read(monkeypatch):
         found = pane._question_placer._find_open_question(entered)
         assert (found.request, found.dialog) == (None, None), "a digit there is meant for the terminal"
 
-        view.show_question(questions.question_from_request(ASKED._replace(lines=("Allow?", "other"))), view._width, 20)
+        view.show_question(questions.question_from_request(ASKED.replace(lines=("Allow?", "other"))), view._width, 20)
         view.top = 1
         view.mark_visible_rows_seen()
         assert not view.all_seen, "its first row was skipped"

@@ -29,7 +29,7 @@ def _read_at_once(monkeypatch):
 
 
 def asking(**changes):
-    asked = ASKED._replace(**changes)
+    asked = ASKED.replace(**changes)
     report = StatusReport("blocked", "permission prompt", "session file", NOW - 9)
     session = Session("claude", "s", "/src/shop", "shop-4f", report, 4242, terminal="pts/3")
     return fleet(registry_entries={}, mail={}, sessions={"session:claude:s": session}, requests={asked.id: asked})
@@ -104,7 +104,7 @@ async def test_hostile_request_text_is_displayed_and_not_interpreted():
 
 @pytest.mark.parametrize("away", [False, True])
 async def test_away_key_toggles_away_mode(away):
-    async with open_fleet((80, 24), asking()._replace(is_away=away), "A") as pilot:
+    async with open_fleet((80, 24), asking().replace(is_away=away), "A") as pilot:
         await pilot.pause()
         assert ("Press A when you are back" in text(pilot)) is away
         assert pilot.app.machine_state.client.commands_of_type(SetAwayMode) == [SetAwayMode(not away)]
@@ -115,7 +115,7 @@ async def test_away_key_toggles_away_mode(away):
 
 def knock(scene, **changes):
     door = asking(**changes)
-    scene.show(scene.fleet._replace(sessions={"row:shop": door.sessions["session:claude:s"]}, requests=door.requests))
+    scene.show(scene.fleet.replace(sessions={"row:shop": door.sessions["session:claude:s"]}, requests=door.requests))
     return scene
 
 

@@ -86,7 +86,7 @@ def sent(one):
 def rendered(width=70, **changes):
     return [
         row.content.plain
-        for row in rows.render_question_text(questions.question_from_request(ASKED._replace(**changes)), width)
+        for row in rows.render_question_text(questions.question_from_request(ASKED.replace(**changes)), width)
     ]
 
 
@@ -157,7 +157,7 @@ async def test_a_lasting_answer_is_marked_and_asks_once_more(scene, answer):
 async def test_a_confirmation_is_too_late_if_the_request_changed(change):
     async with open_scene(door(**LASTING)) as one:
         await press(one, "2")
-        one.engine.show(asking(**LASTING, **change) if change else asking()._replace(requests={}))
+        one.engine.show(asking(**LASTING, **change) if change else asking().replace(requests={}))
         await press(one, "right", "enter")
         assert sent(one) == []
         assert one.widget_text("#message").startswith("Too late")
@@ -378,7 +378,7 @@ async def test_ticks_survive_moving_away_and_belong_to_one_request():
         assert "Mail" not in one.screen_text()
         await press(one, "k")
         assert "[x] Mail" in one.widget_text("#ask")
-        scene.show(scene.fleet._replace(requests=asking(**PARTS, id="77777777").requests))
+        scene.show(scene.fleet.replace(requests=asking(**PARTS, id="77777777").requests))
         await press(one)
         await click_words(one, "Submit")
         assert "[x]" not in one.widget_text("#ask")
@@ -437,7 +437,7 @@ async def test_words_that_were_not_sent_are_kept_as_a_draft(failure):
         await press(one, "r")
         await press(one, *"later")
         if failure == "settled":
-            one.engine.show(asking()._replace(requests={}))
+            one.engine.show(asking().replace(requests={}))
         one.engine.answers[AnswerAgentRequest] = (
             disconnect if failure == "disconnected" else CommandOutcome(False, "not taken")
         )
@@ -468,7 +468,7 @@ async def test_a_failed_mail_uses_the_name_in_the_list():
 async def test_a_tile_of_the_wall_shows_the_request():
     scene = Scene({"shop": "? hidden", "api": "* Busy"})
     asked = asking(**EDIT)
-    scene.show(scene.fleet._replace(sessions={"row:shop": asked.sessions["session:claude:s"]}, requests=asked.requests))
+    scene.show(scene.fleet.replace(sessions={"row:shop": asked.sessions["session:claude:s"]}, requests=asked.requests))
     async with open_scene(scene) as one:
         await press(one, "w")
         assert "- lost-price" in one.screen_text()
@@ -489,13 +489,13 @@ async def test_a_tile_of_the_wall_shows_the_request():
     ],
 )
 def test_only_the_ordinary_approval_of_a_plan_changes_the_mode_unconfirmed(options, is_confirmed):
-    first = questions.question_from_request(ASKED._replace(options=options, effects=())).answers[0]
+    first = questions.question_from_request(ASKED.replace(options=options, effects=())).answers[0]
     assert (first.needs_confirmation, first.lasting_effect_note) == (is_confirmed, "changes its permissions")
 
 
 def test_codex_plan_is_confirmed_only_if_the_context_is_cleared():
     options = ("Yes, implement this plan", "Yes, clear context and implement")
-    answers = questions.question_from_request(ASKED._replace(options=options, effects=("mode", "mode"))).answers
+    answers = questions.question_from_request(ASKED.replace(options=options, effects=("mode", "mode"))).answers
     assert [answer.needs_confirmation for answer in answers[:2]] == [False, True]
 
 

@@ -22,7 +22,7 @@ __all__ = ["core"]
 pytestmark = pytest.mark.guard
 
 
-FINISHED = SESSION._replace(report=StatusReport("idle", "", "session file", NOW - 9), finished=NOW - 9, unseen=True)
+FINISHED = SESSION.replace(report=StatusReport("idle", "", "session file", NOW - 9), finished=NOW - 9, unseen=True)
 
 
 def fail_with_full_disk(*_):
@@ -61,7 +61,7 @@ async def mark_seen(core, key):
 
 @pytest.mark.usefixtures("seen_rows")
 async def test_marking_a_turn_seen_is_saved_and_leaves_others_unseen(core, monkeypatch):
-    core.update_fleet(sessions={"session:claude:s1": FINISHED, "session:claude:s2": FINISHED._replace(id="s2", pid=7)})
+    core.update_fleet(sessions={"session:claude:s1": FINISHED, "session:claude:s2": FINISHED.replace(id="s2", pid=7)})
     assert (await mark_seen(core, "session:claude:s1")).succeeded
     monkeypatch.setattr(commands.seen_turns, "mark_last_turns_seen", fail_with_full_disk)
     assert not (await mark_seen(core, "session:claude:s2")).succeeded
@@ -78,7 +78,7 @@ async def test_marking_a_remote_turn_seen_is_answered_by_its_machine(core):
 
 async def test_marking_a_registered_turn_seen_tells_its_terminal_unless_the_write_fails(core, seen_rows):
     show_terminals(core, Scene({"api": "+ Done"}))
-    core.update_fleet(rows={"api": core.fleet.rows["api"]._replace(report=StatusReport("done"))})
+    core.update_fleet(rows={"api": core.fleet.rows["api"].replace(report=StatusReport("done"))})
     assert (await mark_seen(core, "api-box")).succeeded
     assert seen_rows == ["api"]
     core.run_registry_write = returning(registry.RegistryWriteFailed("the lock is held"))
@@ -93,7 +93,7 @@ async def test_new_snooze_keeps_the_snooze_of_an_agent_whose_mail_is_not_counted
 
 
 async def test_marking_a_turn_seen_tells_the_terminal_that_alone_reported_it(core, seen_rows):
-    row = Scene({"api": "o"}).fleet.rows["api"]._replace(handle="", report=StatusReport("done", "", REPORT, NOW))
+    row = Scene({"api": "o"}).fleet.rows["api"].replace(handle="", report=StatusReport("done", "", REPORT, NOW))
     core.update_fleet(rows={"api": row})
     assert (await mark_seen(core, "row:api")).message == "marked api as seen"
     assert seen_rows == ["api"]

@@ -41,7 +41,7 @@ SCRIPTS = pytest.mark.parametrize(
 
 
 def request_to_run(script):
-    return REQUEST._replace(lines=("Allow Bash?", *format_name_value_lines({"command": script})))
+    return REQUEST.replace(lines=("Allow Bash?", *format_name_value_lines({"command": script})))
 
 
 def draw(question, width=100):
@@ -71,7 +71,7 @@ def test_script_keeps_or_marks_its_white_space_everywhere(script, shown):
 
 @SCRIPTS
 def test_edit_keeps_or_marks_its_white_space(script, shown):
-    request = REQUEST._replace(lines=tuple(f"+{line}" for line in script.split("\n")), body_format="diff")
+    request = REQUEST.replace(lines=tuple(f"+{line}" for line in script.split("\n")), body_format="diff")
     assert draw(questions.question_from_request(request)) == [f"+ {line}".rstrip() for line in shown]
 
 
@@ -104,7 +104,7 @@ def test_count_of_padding_stands_out_from_the_text():
 
 
 def test_question_in_prose_is_wrapped_without_marks():
-    request = REQUEST._replace(kind="question", lines=("Quelle couleur\u00a0? Red or green ",))
+    request = REQUEST.replace(kind="question", lines=("Quelle couleur\u00a0? Red or green ",))
     assert draw(questions.question_from_request(request), 25) == ["Quelle couleur\u00a0? Red", "or green"]
 
 
@@ -123,12 +123,12 @@ def test_dialog_from_a_screen_keeps_the_indentation_and_blank_lines_of_its_comma
     question = questions.question_from_dialog(dialog)
     assert draw(question)[2:8] == [f"  {line}".rstrip() for line in script]
     assert question.request.lines == dialog.lines  # which an engine of any release compares with its screen
-    assert f"  {script[2]}" in push(question.request._replace(channel=KEYS))
+    assert f"  {script[2]}" in push(question.request.replace(channel=KEYS))
 
 
 def test_box_in_a_dialog_loses_only_its_right_border():
     lines = ("╭" + "─" * 90 + "╮", "│     ls │".ljust(91) + "│", "╰" + "─" * 90 + "╯", "a │")
-    question = questions.AgentQuestion(lines, (), REQUEST._replace(kind="dialog"), is_from_screen=True)
+    question = questions.AgentQuestion(lines, (), REQUEST.replace(kind="dialog"), is_from_screen=True)
     assert draw(question, 25) == ["╭" + "─" * 19, "│     ls │", "╰" + "─" * 19, "a │"]
 
 

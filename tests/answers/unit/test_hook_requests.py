@@ -70,7 +70,7 @@ class Agent:
         self.report = SESSION.report
         self.is_call_finished = False
         self.screen = DIALOG
-        self.session = SESSION._replace(id=SESSION_ID)
+        self.session = SESSION.replace(id=SESSION_ID)
         self.handler = hook_requests.HookRequestHandler(core, self.requests, self, lambda: self)
         core.home.procs.machine.start(SESSION.pid)
 
@@ -205,7 +205,7 @@ async def test_repeated_or_excess_hooks_are_released(agent, monkeypatch):
 
 @pytest.mark.guard
 async def test_hook_that_hides_its_dialog_is_released_when_the_user_is_back(agent, core):
-    agent.session = agent.session._replace(agent="codex")
+    agent.session = agent.session.replace(agent="codex")
     core.update_fleet(is_away=True)
     hook = await agent.ask(hidden=True)
     assert len(agent.listed) == 1
@@ -241,7 +241,7 @@ async def test_form_that_only_its_terminal_can_answer_is_listed_until_the_dialog
     if end == "works on":
         agent.report = StatusReport("working")
     elif end == "asks anew":
-        agent.report = agent.report._replace(since=agent.report.since + 1)
+        agent.report = agent.report.replace(since=agent.report.since + 1)
     elif end == "ends the call":
         agent.is_call_finished = True
     elif end == "exits":
@@ -271,7 +271,7 @@ async def test_form_mark_that_is_a_path_is_ignored(agent):
 
 @pytest.mark.guard
 async def test_second_request_does_not_get_the_options_of_the_first_one_on_screen(agent):
-    agent.session = agent.session._replace(row="shop")
+    agent.session = agent.session.replace(row="shop")
     await agent.ask()
     await agent.ask(pid=2)
     assert [len(request.options) for request in agent.listed] == [3, 2]
@@ -279,7 +279,7 @@ async def test_second_request_does_not_get_the_options_of_the_first_one_on_scree
 
 @pytest.mark.guard
 async def test_dialog_is_left_to_the_keys_if_no_hook_output_matches_an_option(agent):
-    agent.session = agent.session._replace(row="shop")
+    agent.session = agent.session.replace(row="shop")
     agent.screen = DIALOG.replace("switch to auto mode", "fly")
     assert (await agent.ask()).received == b"\n"
     assert [request.channel for request in agent.listed] == [needs.TERMINAL]
@@ -303,7 +303,7 @@ async def test_labels_are_read_only_from_the_complete_dialog_of_their_own_reques
     monkeypatch.setattr(dialog_labels, "PAUSE_SECS", 0)
     agent.screen = screen
     reader = dialog_labels.DialogLabelReader({}, lambda: agent, run_inline)
-    assert len(await reader.read_option_labels(SESSION._replace(row="shop"), subject)) == count
+    assert len(await reader.read_option_labels(SESSION.replace(row="shop"), subject)) == count
 
 
 @pytest.mark.guard

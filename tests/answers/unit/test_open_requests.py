@@ -41,7 +41,7 @@ FORM = request_form.build_permission_form(
     "Bash", {"command": "make"}, {"Yes": {"allow": True}, "No": {}}, lambda reason: ReplyToAgentRequest({}, reason)
 )
 DIALOG = ParsedDialog(("Run make?", "1. Yes", "2. No"), ("Yes", "No"), OptionSelectionMethod.NUMBER, numbered=True)
-MENU = DIALOG._replace(labels=("Yes, implement this plan", "No, stay in Plan mode"), kind="plan")
+MENU = DIALOG.replace(labels=("Yes, implement this plan", "No, stay in Plan mode"), kind="plan")
 PLAN = ProposedPlan("s1", "api", NOW, "Implement this plan?", "# Plan")
 MAKE = PendingAgentRequest(
     "make", "s1", "hook", NOW, "permission", "Run?", ("make",), ("Yes", "No"), effects=("allow", "deny"), command="make"
@@ -53,7 +53,7 @@ async def test_allowed_command_is_answered_by_keys_only_if_the_dialog_shows_it(c
     fleet = Scene({"api": "o"}).fleet
     agent = get_roster(fleet).find_in_terminal("api")
     request = PendingAgentRequest("id", "api", "", NOW, "permission", "Run?", ("make db",), (), command="make db")
-    dialog = request._replace(lines=(on_screen,), effects=(ALLOW_ONCE,))
+    dialog = request.replace(lines=(on_screen,), effects=(ALLOW_ONCE,))
     monkeypatch.setattr(identical, "read_screen_dialogs_as_requests", AsyncMock(return_value={agent.id: dialog}))
     monkeypatch.setattr(identical.AllowedRequests, "_find", lambda *_: (agent, request))
     core.fleet = fleet
@@ -106,9 +106,9 @@ async def answer(core, request_id, numbers=(1,), text=""):
         (FORM, (3,), "", "has no answer 3"),
         (FORM, (-1,), "", "has no answer -1"),
         (FORM, (), "x" * (pending.MAX_ANSWER_CHARS + 1), "has up to"),
-        (FORM._replace(words=""), (), "no", "no words"),
-        (FORM._replace(lines=("x" * request_form.MAX_CHARS,)), (1,), "", "answer it in its terminal"),
-        (FORM._replace(refusal=None), (0,), "", "answer it in its terminal"),
+        (FORM.replace(words=""), (), "no", "no words"),
+        (FORM.replace(lines=("x" * request_form.MAX_CHARS,)), (1,), "", "answer it in its terminal"),
+        (FORM.replace(refusal=None), (0,), "", "answer it in its terminal"),
     ],
     ids=["both", "0 and 1", "two", "too high", "negative", "too long", "words", "not shown whole", "no refusal"],
 )
@@ -130,14 +130,14 @@ async def test_answer_given_twice_at_once_reaches_its_own_request_once(core):
 
 @pytest.mark.guard
 async def test_invisible_characters_in_a_request_are_shown(core):
-    add_request(core, form=FORM._replace(lines=("r\u200bm",), options=("Y\u202ees",)))
+    add_request(core, form=FORM.replace(lines=("r\u200bm",), options=("Y\u202ees",)))
     assert (core.fleet.requests["a"].lines, core.fleet.requests["a"].options) == (("r<U+200B>m",), ("Y<U+202E>es",))
 
 
 @pytest.mark.guard
 async def test_answer_to_a_mailed_question_that_copies_a_request_id_approves_nothing(core):
     replies = add_request(core)
-    core.update_fleet(mail={"operator-box": InboxSummary(questions=(MAKE._replace(id="a"),))})
+    core.update_fleet(mail={"operator-box": InboxSummary(questions=(MAKE.replace(id="a"),))})
     with pytest.raises(RefusedError, match="same id"):
         await answer(core, "a")
     assert not replies
@@ -161,7 +161,7 @@ async def test_answer_to_a_screen_dialog_sends_a_key_only_to_the_terminal_with_t
 @pytest.mark.guard
 async def test_screen_dialog_that_its_hook_has_reported_is_not_listed_twice(core):
     show_terminals(core, Scene({"api": "? make"}))
-    core.update_fleet(sessions={"row:api": SESSION._replace(row="api")}, requests={"make": MAKE})
+    core.update_fleet(sessions={"row:api": SESSION.replace(row="api")}, requests={"make": MAKE})
     assert not await screen_dialogs.read_screen_dialogs_as_requests(Terminals(), None, core.fleet, NOW)
     requests = OpenRequests(core, returning(KeyboardOnlyDialogs()))
     await requests.refresh(0)
@@ -203,7 +203,7 @@ async def show_plan(core, terminals, screen="plan"):
 
 @pytest.mark.guard
 @pytest.mark.parametrize(
-    ("screen", "menu"), [("", MENU), ("plan", DIALOG), ("plan", MENU._replace(is_truncated=True)), ("plan", "gone")]
+    ("screen", "menu"), [("", MENU), ("plan", DIALOG), ("plan", MENU.replace(is_truncated=True)), ("plan", "gone")]
 )
 async def test_plan_is_not_listed_unless_its_whole_menu_is_on_screen(core, screen, menu):
     await show_plan(core, Terminals(menu), screen)
@@ -211,7 +211,7 @@ async def test_plan_is_not_listed_unless_its_whole_menu_is_on_screen(core, scree
 
 
 @pytest.mark.guard
-@pytest.mark.parametrize("menu", [MENU, MENU._replace(labels=MENU.labels[::-1]), "gone"])
+@pytest.mark.parametrize("menu", [MENU, MENU.replace(labels=MENU.labels[::-1]), "gone"])
 async def test_answer_to_a_plan_is_typed_only_into_the_same_menu(core, menu):
     terminals = Terminals(MENU)
     await show_plan(core, terminals)
@@ -260,9 +260,9 @@ async def test_answer_that_the_server_does_not_accept_is_reported(core, result, 
     ],
 )
 async def test_leftover_dialog_is_closed_only_with_no_and_only_if_it_is_the_same_one(core, thread, labels, count, key):
-    requests = {str(number): MAKE._replace(id=str(number), asker="Ada") for number in range(count)}
-    show_session(core, SESSION._replace(row="api"), requests=requests)
-    terminals = Terminals(DIALOG._replace(lines=("Run?", f"Thread: {thread} [worker]"), labels=labels))
+    requests = {str(number): MAKE.replace(id=str(number), asker="Ada") for number in range(count)}
+    show_session(core, SESSION.replace(row="api"), requests=requests)
+    terminals = Terminals(DIALOG.replace(lines=("Run?", f"Thread: {thread} [worker]"), labels=labels))
     keypress = await SubagentDialogCloser(core, terminals, lambda: terminals).find_keypress_to_close_dialog("s1", "Ada")
     assert (keypress and keypress.key) == key
 
@@ -292,9 +292,9 @@ class Allowing:
 @pytest.mark.parametrize(
     ("request_now", "answers"),
     [
-        (MAKE._replace(effects=("lasting", "allow")), [("make", (2,))]),
-        (MAKE._replace(id="push", command="git push"), []),
-        (MAKE._replace(effects=("lasting", "deny")), []),
+        (MAKE.replace(effects=("lasting", "allow")), [("make", (2,))]),
+        (MAKE.replace(id="push", command="git push"), []),
+        (MAKE.replace(effects=("lasting", "deny")), []),
     ],
     ids=["the same", "another", "no plain yes"],
 )
@@ -320,7 +320,7 @@ async def test_no_key_is_typed_if_an_allowed_request_is_settled_while_its_screen
 
     monkeypatch.setattr(identical, "read_screen_dialogs_as_requests", read_screens)
     core.provide(TerminalServices, SimpleNamespace(dialogs=None, require_rows=lambda: None))
-    show_session(core, requests={"make": MAKE._replace(channel="")})
+    show_session(core, requests={"make": MAKE.replace(channel="")})
     allowing = Allowing(core)
     await allowing.allow("make")
     assert (allowing.answered, core.fleet.requests, allowing.task.done()) == ([], {}, False)
@@ -345,8 +345,8 @@ async def test_repeated_answer_does_not_answer_the_next_question_of_a_series(cor
 
 @pytest.mark.guard
 async def test_subagent_dialog_is_closed_after_an_answer_through_the_server(core):
-    show_session(core, SESSION._replace(row="api"))
-    terminals = Terminals(DIALOG._replace(lines=("Run?", "Thread: Ada")))
+    show_session(core, SESSION.replace(row="api"))
+    terminals = Terminals(DIALOG.replace(lines=("Run?", "Thread: Ada")))
     closer = SubagentDialogCloser(core, terminals, lambda: terminals)
     tracker = ServerRequestTracker(core.get(pending.PendingRequests), returning(True), closer)
     request = ServerRequest(1, "thread", "turn", "item", NOW, FORM, "s1", "Ada")
@@ -359,5 +359,5 @@ async def test_subagent_dialog_is_closed_after_an_answer_through_the_server(core
     ("kind", "shown"), [(request_form.QUESTION, "می\u200cرود"), (request_form.PERMISSION, "می<U+200C>رود")], ids=ascii
 )
 async def test_persian_joiner_is_spelled_out_only_in_a_permission_request(core, kind, shown):
-    add_request(core, form=FORM._replace(kind=kind, lines=("می\u200cرود",)))
+    add_request(core, form=FORM.replace(kind=kind, lines=("می\u200cرود",)))
     assert core.fleet.requests["a"].lines == (shown,)

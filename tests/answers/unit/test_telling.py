@@ -99,5 +99,5 @@ def test_one_of_two_rival_claims_announces_the_mail_however_they_interleave(step
             rival()
             return super().lock(*words)
 
-    claims.append(announced_mail.try_claim_unread_mail_notice(home._replace(disk=Raced()), "s", BATCH))
+    claims.append(announced_mail.try_claim_unread_mail_notice(home.replace(disk=Raced()), "s", BATCH))
     assert sorted(claims) == [False, True]

@@ -51,7 +51,7 @@ def test_selecting_a_session_makes_its_pane_current(tmux, session):
 @pytest.mark.guard
 def test_nothing_moves_if_the_pane_or_socket_is_wrong(tmux, session, change, why):
     with pytest.raises(tmux_jump.TmuxError, match=why):
-        tmux_jump.select_pane(session._replace(**change))
+        tmux_jump.select_pane(session.replace(**change))
     assert tmux("display-message", "-p", "#{pane_id}") == "%0"
 
 

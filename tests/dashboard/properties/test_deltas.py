@@ -266,7 +266,7 @@ def test_fleet_survives_a_round_trip_unchanged_and_in_the_same_order(first: Flee
 
 @given_few_or_many(FLEET, FLEET, few=10, many=300)
 def test_fleet_survives_a_field_by_field_transfer_unchanged(first: Fleet, second: Fleet) -> None:
-    first = first._replace(
+    first = first.replace(
         registry_entries=MappingProxyType(
             {**{key: RegistryEntry(key) for key in second.registry_entries}, **first.registry_entries}
         )
@@ -280,8 +280,8 @@ def test_fleet_survives_a_field_by_field_transfer_unchanged(first: Fleet, second
 @given_few_or_many(FLEET, few=10, many=300)
 def test_only_the_changed_handle_is_transferred(fleet: Fleet) -> None:
     agents = dict(fleet.registry_entries) | {"one": RegistryEntry("one", summary="a")}
-    was = fleet._replace(registry_entries=MappingProxyType(agents))
-    newer = was._replace(registry_entries=MappingProxyType(agents | {"one": RegistryEntry("one", summary="b")}))
+    was = fleet.replace(registry_entries=MappingProxyType(agents))
+    newer = was.replace(registry_entries=MappingProxyType(agents | {"one": RegistryEntry("one", summary="b")}))
     said = fleet_deltas.compute_fleet_delta(was, newer)
     assert list(said) == ["agents"]
     assert list(said["agents"]) == ["put"]

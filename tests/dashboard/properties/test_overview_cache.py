@@ -60,18 +60,18 @@ def make_value(random, field, key):
         agent = RegistryEntry(
             key, one_of("box", "box", "far"), one_of("", "", *TERMINALS), root=one_of(*ROOTS), state=state
         )
-        return agent._replace(is_done=state is State.DONE, last_seen=format_timestamp(NOW - one_of(0, 560, 590, 9000)))
+        return agent.replace(is_done=state is State.DONE, last_seen=format_timestamp(NOW - one_of(0, 560, 590, 9000)))
     if field == "rows":
         row = RowSnapshot(key, "shop", one_of("shop", "api"), one_of(*ROOTS), "claude", one_of("ready", "stopped"))
-        row = row._replace(handle=one_of("", "", *HANDLES), beside=one_of("", "ws-1") if key != "ws-1" else "")
-        return row._replace(report=one_of(*REPORTS), is_agent=True, started_at=NOW - one_of(0, 900))
+        row = row.replace(handle=one_of("", "", *HANDLES), beside=one_of("", "ws-1") if key != "ws-1" else "")
+        return row.replace(report=one_of(*REPORTS), is_agent=True, started_at=NOW - one_of(0, 900))
     if field == "sessions":
         conversation = key[-1] if key in CONVERSATIONS else one_of("a", "b")
         return Session("claude", conversation, one_of(*ROOTS), report=one_of(*REPORTS), title=one_of("", "Title"))
     if field == "git":
         git = GitStatus(NOW, key, "/src/.git", key, base=one_of(*ROOTS), contents=one_of("v1", "v2"))
         totals = ChangedFileAndLineCounts(1, one_of(1, 2), 0)
-        return git._replace(totals=totals, can_merge=one_of(True, False), is_merged=one_of(True, False, False))
+        return git.replace(totals=totals, can_merge=one_of(True, False), is_merged=one_of(True, False, False))
     request = PendingAgentRequest("1", one_of("a", *HANDLES), MAIL, NOW, "question", "Which?", (), ())
     return {
         "mail": InboxSummary(unread=one_of(0, 1), questions=one_of((), (), (request,))),
@@ -83,7 +83,7 @@ def make_value(random, field, key):
         "decisions": Decision(one_of("", "v1"), one_of("", "v1"), NOW + 9000, one_of("v1", "v1", "v2"), NOW + 9000),
         "started_tasks": StartedTask(one_of(*TASK_IDS)),
         "session_links": HandleSessionLink(gone=one_of(True, False)),
-        "requests": request._replace(channel="hook"),
+        "requests": request.replace(channel="hook"),
         "queues": PromptQueue((QueuedPrompt("1", "go"),), stuck_agent_key=one_of("", *LIST_KEYS)),
     }[field]
 
@@ -106,7 +106,7 @@ def change_one_value(random, fleet):
     values[key] = make_value(random, field, key)
     if random.random() < 0.25:
         del values[key]
-    return fleet._replace(**{field: values})
+    return fleet.replace(**{field: values})
 
 
 @given_few_or_many(st.randoms(use_true_random=True), st.sampled_from(["", "atlas"]), few=20, many=1000)
@@ -129,7 +129,7 @@ def test_cached_list_equals_a_full_rebuild_after_any_change(random, machine):
             marks = marks.with_preferences(prefix + random.choice(LIST_KEYS), mark)
         elif action < 0.78 and (agents := list(get_roster(fleet))):
             agent = random.choice(agents)
-            fleet = fleet._replace(snoozes={agent.wire_key: capture_state_for_snooze(agent)})
+            fleet = fleet.replace(snoozes={agent.wire_key: capture_state_for_snooze(agent)})
         else:
             now = max(NOW, now + random.choice([1, 1, 1, 1, 2, 7, 25, -40]))
         client.fleet = fleet
@@ -164,7 +164,7 @@ def test_pin_passes_to_the_next_conversation_at_the_address_when_its_own_closes(
     client = FakeClient(Fleet(host="box", registry_entries=agents, sessions={"web": later, CONVERSATIONS[0]: earlier}))
     window = DashboardState(client, marks=UserMarks({"web": {"pinned": True, CONVERSATION: CONVERSATIONS[0]}})).local
     assert not window.agents_on_this_machine.entries["web"].mark.pinned
-    client.fleet = client.fleet._replace(sessions={"web": later})
+    client.fleet = client.fleet.replace(sessions={"web": later})
     assert window.agents_on_this_machine.entries["web"].mark.pinned
 
 
@@ -175,11 +175,11 @@ def test_cached_entry_follows_each_decision_and_the_others_are_kept():
     task_id = window.find_agent_list_entry("row:shop-wt-tax").agent.task_id
     read = Decision(decided_at=scene.now(), version="v1", read_at=scene.now())
     for decision, phase in (
-        (read._replace(accepted_version="v1"), Phase.ACCEPTED),
-        (read._replace(rejected_version="v1"), Phase.REJECTED),
-        (read._replace(accepted_version="v0"), Phase.TO_REVIEW),
+        (read.replace(accepted_version="v1"), Phase.ACCEPTED),
+        (read.replace(rejected_version="v1"), Phase.REJECTED),
+        (read.replace(accepted_version="v0"), Phase.TO_REVIEW),
     ):
-        scene.show(scene.fleet._replace(decisions={task_id: decision}))
+        scene.show(scene.fleet.replace(decisions={task_id: decision}))
         assert window.find_agent_list_entry("row:shop-wt-tax").task_status.phase is phase
         assert window.find_agent_list_entry("row:shop-wt-cart") is other
 
@@ -191,8 +191,8 @@ def test_marks_and_git_status_rebuild_only_the_entry_that_they_are_about():
     other = window.find_agent_list_entry("row:shop-wt-cart")
     window.dashboard.marks = window.dashboard.marks.with_preferences("row:shop-wt-tax", {"accepted": "tax"})
     assert window.find_agent_list_entry("row:shop-wt-tax").task_status.phase is Phase.ACCEPTED
-    merged = scene.fleet.git[folder]._replace(can_merge=False, is_merged=True)
-    scene.show(scene.fleet._replace(git={**scene.fleet.git, folder: merged}))
+    merged = scene.fleet.git[folder].replace(can_merge=False, is_merged=True)
+    scene.show(scene.fleet.replace(git={**scene.fleet.git, folder: merged}))
     assert window.find_agent_list_entry("row:shop-wt-tax").task_status.phase is Phase.LANDED
     assert window.find_agent_list_entry("row:shop-wt-cart") is other
 
@@ -202,22 +202,22 @@ def test_follower_stands_alone_once_the_task_below_it_is_merged():
     window = DashboardState(scene).local
     below, above = find_folder("tax"), find_folder("cart")
     git = dict(scene.fleet.git)
-    git[above] = git[above]._replace(base=git[below].branch)
-    scene.show(scene.fleet._replace(git=git))
+    git[above] = git[above].replace(base=git[below].branch)
+    scene.show(scene.fleet.replace(git=git))
     assert window.find_agent_list_entry("row:shop-wt-cart").follows == below
-    scene.show(scene.fleet._replace(git={**git, below: git[below]._replace(can_merge=False, is_merged=True)}))
+    scene.show(scene.fleet.replace(git={**git, below: git[below].replace(can_merge=False, is_merged=True)}))
     assert window.find_agent_list_entry("row:shop-wt-cart").follows == ""
 
 
 def test_entry_loses_its_phase_when_its_unseen_terminal_turns_out_to_have_a_task():
     git = GitStatus(NOW, "/src/api", "/src/.git", "api", base="/src/shop", contents="v1")
-    git = git._replace(totals=ChangedFileAndLineCounts(1, 1, 0), can_merge=True)
+    git = git.replace(totals=ChangedFileAndLineCounts(1, 1, 0), can_merge=True)
     agent = RegistryEntry("api-box", "box", "ws-1", root="/src/api", state=State.DONE, last_seen=format_timestamp(NOW))
     client = FakeClient(Fleet(host="box", registry_entries={"api-box": agent}, git={"/src/api": git}))
     client.moment = NOW
     window = DashboardState(client).local
     (entry,) = window.agents_on_this_machine.entries.values()
     assert entry.task_status
-    client.fleet = client.fleet._replace(started_tasks={make_terminal_agent_id("ws-1"): StartedTask("task:3")})
+    client.fleet = client.fleet.replace(started_tasks={make_terminal_agent_id("ws-1"): StartedTask("task:3")})
     (entry,) = window.agents_on_this_machine.entries.values()
     assert entry.task_status is None

@@ -237,7 +237,7 @@ async def test_hostile_text_in_status_messages_has_no_effect(text: str) -> None:
         await pilot.press("ctrl+r")
         await pilot.pause()
         painted(pilot)
-        client.show(client.fleet._replace(lock=lock._replace(dead=False)))
+        client.show(client.fleet.replace(lock=lock.replace(dead=False)))
         await pilot.pause()
         painted(pilot)
         client.show(fleet(last_lock_removal=RegistryLockRemoval(text, text, NOW)))

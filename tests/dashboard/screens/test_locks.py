@@ -188,9 +188,9 @@ async def test_locks_screen_says_what_is_unknown(inboxes: InboxLockScan, others:
 async def test_locks_that_cannot_be_inspected_are_not_shown_as_free():
     async with open_scene({}, SIZE) as one:
         scene = one.engine
-        scene.show(scene.fleet._replace(lock=RegistryLockState()))
-        inboxes = INBOXES._replace(unknown="no /proc")
-        markers = MARKERS._replace(others=None)
+        scene.show(scene.fleet.replace(lock=RegistryLockState()))
+        inboxes = INBOXES.replace(unknown="no /proc")
+        markers = MARKERS.replace(others=None)
         scene.locks = commands.RegistryAndInboxLockStates(scene.fleet.lock, markers, inboxes)
         async with showing(one, screen := LocksScreen(one.app.machine_state)):
             assert "Cannot tell who holds" in one.widget_text("#locks-note")
@@ -198,7 +198,7 @@ async def test_locks_that_cannot_be_inspected_are_not_shown_as_free():
             assert "not looked at yet" in one.widget_text("#locks-detail-body")
             screen.query_one("#locks").select_key("inbox Docs-box")
             assert "needs no clearing" in screen.explain_why_action_unavailable("clear_lock")
-            screen._rows["hostile"] = screen._rows["registry"]._replace(holder="a\x1bb", waiters="c\x1bd")
+            screen._rows["hostile"] = screen._rows["registry"].replace(holder="a\x1bb", waiters="c\x1bd")
             assert all(span[0].isprintable() for span in screen._paint_lock("hostile", 80, False))
 
 
@@ -210,10 +210,10 @@ async def test_stuck_lock_banner_shows_the_key_in_one_line_and_later_who_cleared
             ({"lock": DEAD_HOLDER_LOCK}, "lost. ^r clears it"),
             ({"lock": DEAD_HOLDER_LOCK, "role": EngineRole.READ_ONLY}, "lost. ^r details"),
             ({"lock": OTHER_MACHINE_LOCK}, "on laptop. Nothing"),
-            ({"lock": OTHER_MACHINE_LOCK._replace(holder="x" * 63 + " pid 9")}, "lost. ^r details"),
+            ({"lock": OTHER_MACHINE_LOCK.replace(holder="x" * 63 + " pid 9")}, "lost. ^r details"),
             ({"last_lock_removal": RegistryLockRemoval("", "another process (box pid 4390)", NOW)}, "(box pid 4390)"),
         ):
-            opened.engine.show(plain._replace(**changes))
+            opened.engine.show(plain.replace(**changes))
             await opened.until(lambda words=words: words in opened.screen_text().split("\n")[1], words)
             assert opened.nav.query_one("#lock-banner").size.height == 1
         opened.engine.moment += LOCK_CLEARED_NOTICE_SECS
@@ -225,7 +225,7 @@ async def test_lock_is_not_offered_again_after_a_failed_second_check_and_writes_
     async with open_scene({}, SIZE) as one:
         scene = one.engine
         refusal = commands.LockRecoveryResult(commands.LockRecoveryStatus.REFUSED, "it is alive")
-        scene.show(scene.fleet._replace(lock=DEAD_HOLDER_LOCK))
+        scene.show(scene.fleet.replace(lock=DEAD_HOLDER_LOCK))
         released = hold_replies(one, commands.ClearStaleRegistryLock, refusal)
         async with showing(one, dialog := LockRecoveryDialog(one.app.machine_state, DEAD_HOLDER_LOCK)):
             dialog.action_confirm()
@@ -242,18 +242,18 @@ async def test_lock_is_not_offered_again_after_a_failed_second_check_and_writes_
 async def test_clearing_a_lock_is_not_offered_if_the_window_is_read_only_or_the_holder_changes():
     async with open_scene({}, SIZE) as one:
         scene = one.engine
-        scene.show(locked := scene.fleet._replace(lock=DEAD_HOLDER_LOCK))
+        scene.show(locked := scene.fleet.replace(lock=DEAD_HOLDER_LOCK))
         async with showing(one, dialog := LockRecoveryDialog(one.app.machine_state, DEAD_HOLDER_LOCK)):
             assert dialog.focused.id == "recover-cancel"
             for change, is_offered in (
                 ({"role": EngineRole.READ_ONLY}, False),
                 ({"lock": RegistryLockState()}, True),
-                ({"lock": OTHER_MACHINE_LOCK._replace(dead=True)}, False),
+                ({"lock": OTHER_MACHINE_LOCK.replace(dead=True)}, False),
             ):
-                scene.fleet = locked._replace(**change)
+                scene.fleet = locked.replace(**change)
                 dialog.refresh_from_agent_snapshot()
                 dialog.refresh_on_clock_tick()
                 assert dialog.query_one("#recover-go").display == is_offered, change
-            scene.fleet = locked._replace(lock=FREE_LOCK)
+            scene.fleet = locked.replace(lock=FREE_LOCK)
             dialog.refresh_from_agent_snapshot()
             assert "no longer locked" in one.widget_text("#recover-what")

@@ -54,7 +54,7 @@ STATES = {
         fleet(service_failures=(ServiceFailure("watch", "No such file or directory; next try in 0.5 s", NOW),)),
     ),
     "read-only": ("S", "c", READ_ONLY),
-    "no-home": ("M", "", READ_ONLY._replace(registry_entries={}, mail={}, registry=GONE)),
+    "no-home": ("M", "", READ_ONLY.replace(registry_entries={}, mail={}, registry=GONE)),
     "dead-lock": ("SL", "", LOCKED),
     "lock-cleared": ("S", "", LOCKED, CLEARED),
     "recover": ("SL", "ctrl+r", LOCKED),

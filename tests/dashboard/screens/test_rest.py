@@ -30,7 +30,7 @@ def test_idle_list_is_correct_every_second_and_is_seldom_rebuilt(worked_out):
     first = desk.agents_on_this_machine
     for second in (*range(700), 3, 4, 5, 6, 9000):
         client.moment = NOW + second
-        client.fleet = client.fleet._replace(registry=client.fleet.registry._replace(read_at=client.moment))
+        client.fleet = client.fleet.replace(registry=client.fleet.registry.replace(read_at=client.moment))
         worked_out.clear()
         cached = desk.agents_on_this_machine
         built += len(worked_out)
@@ -43,8 +43,8 @@ def test_only_the_entry_of_the_changed_agent_is_rebuilt(worked_out):
     desk = DashboardState(FakeClient(fleet())).local
     assert len(desk.agents_on_this_machine.entries) == len(worked_out) > 1
     worked_out.clear()
-    changed = desk.fleet.registry_entries["Notes-box"]._replace(summary="new")
-    desk.client.fleet = desk.fleet._replace(registry_entries={**desk.fleet.registry_entries, "Notes-box": changed})
+    changed = desk.fleet.registry_entries["Notes-box"].replace(summary="new")
+    desk.client.fleet = desk.fleet.replace(registry_entries={**desk.fleet.registry_entries, "Notes-box": changed})
     assert desk.agents_on_this_machine.entries["Notes-box"].agent.entry == changed
     assert worked_out == ["Notes-box"]
 
@@ -71,7 +71,7 @@ UNUSED_FIELDS = {"registry", "lock", "revision", "event_count", "last_turn_numbe
 def test_list_is_kept_if_only_fields_that_it_does_not_read_change():
     desk = DashboardState(FakeClient(fleet())).local
     before = desk.agents_on_this_machine
-    desk.client.fleet = desk.fleet._replace(**{field: object() for field in UNUSED_FIELDS})
+    desk.client.fleet = desk.fleet.replace(**{field: object() for field in UNUSED_FIELDS})
     assert desk.agents_on_this_machine is before
     assert overview.build_agent_list_snapshot(desk.fleet, desk.dashboard.marks, desk.now()) == before
 
@@ -103,7 +103,7 @@ def test_list_is_rebuilt_when_any_field_of_the_fleet_changes(worked_out):
             changed = {"nobody": None}
         if field == "offers":  # likewise
             changed = {"/elsewhere": Offer("/elsewhere", "laptop", "main", "a", "b", 0.0, ())}
-        desk.client.fleet = desk.fleet._replace(**{field: changed})
+        desk.client.fleet = desk.fleet.replace(**{field: changed})
         assert len(desk.agents_on_this_machine.entries) == len(worked_out) == count, field
 
 

@@ -54,7 +54,7 @@ async def test_user_is_back_in_the_same_place(keys):
     async with open_scene(AGENTS) as opened:
         # As in `launch.py`, the task is none of the app's.
         await asyncio.create_task(restart.return_to_place(opened.app, place), context=Context())
-        await opened.until(lambda: record_place(opened.app)._replace(prompt_draft=place.prompt_draft) == place)
+        await opened.until(lambda: record_place(opened.app).replace(prompt_draft=place.prompt_draft) == place)
     assert place.agent == "row:web"
 
 

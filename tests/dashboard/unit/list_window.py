@@ -37,11 +37,11 @@ def ignore(*_args, **_options):
 
 
 def change(scene, **fields):
-    scene.show(scene.fleet._replace(**fields))
+    scene.show(scene.fleet.replace(**fields))
 
 
 def change_row(scene, name, **fields):
-    change(scene, rows={**scene.fleet.rows, name: scene.fleet.rows[name]._replace(**fields)})
+    change(scene, rows={**scene.fleet.rows, name: scene.fleet.rows[name].replace(**fields)})
 
 
 def make_read_only(scene):

@@ -49,16 +49,16 @@ def test_existing_needs_are_not_new_after_the_registry_was_briefly_unreadable() 
     needs = TurnTracker(Fleet(), NOW, (), {Turn.NEEDS})
     whole = of(a="blocked")
     needs.update(whole, NOW)
-    state = whole.registry._replace(status=RegistryReadStatus.UNREADABLE)
-    assert needs.update(whole._replace(registry=state, registry_entries=MappingProxyType({})), NOW) == []
+    state = whole.registry.replace(status=RegistryReadStatus.UNREADABLE)
+    assert needs.update(whole.replace(registry=state, registry_entries=MappingProxyType({})), NOW) == []
     assert needs.update(whole, NOW) == []
 
 
 def test_first_need_is_new_and_reported_once_if_there_was_no_registry_at_first() -> None:
     needs = TurnTracker(Fleet(), NOW, (), {Turn.NEEDS})
     there = of(a="blocked")
-    absent = there.registry._replace(status=RegistryReadStatus.UNREADABLE, missing=True)
-    none = there._replace(registry=absent, registry_entries=MappingProxyType({}), mail=MappingProxyType({}))
+    absent = there.registry.replace(status=RegistryReadStatus.UNREADABLE, missing=True)
+    none = there.replace(registry=absent, registry_entries=MappingProxyType({}), mail=MappingProxyType({}))
     assert needs.update(none, NOW) == []
     assert names(needs.update(there, NOW)) == ["a"]
     assert needs.update(none, NOW) == []
@@ -68,15 +68,15 @@ def test_first_need_is_new_and_reported_once_if_there_was_no_registry_at_first()
 def test_scans_do_not_count_until_the_mail_has_been_counted() -> None:
     needs = TurnTracker(Fleet(), NOW, (), {Turn.NEEDS})
     whole = of(a="blocked")
-    assert needs.update(whole._replace(mail=MappingProxyType({})), NOW) == []
+    assert needs.update(whole.replace(mail=MappingProxyType({})), NOW) == []
     assert needs.update(whole, NOW) == []
 
 
 def test_need_is_not_new_again_when_a_waiting_session_gains_an_address():
     session = Session("claude", "s", report=StatusReport("blocked", "Run it?", FILE, NOW), pid=7)
     needs = TurnTracker(of(), NOW, (), {Turn.NEEDS})
-    assert names(needs.update(of()._replace(sessions={"session:claude:s": session}), NOW)) == [""]
-    assert needs.update(of(a="blocked")._replace(sessions={"a": session}), NOW) == []
+    assert names(needs.update(of().replace(sessions={"session:claude:s": session}), NOW)) == [""]
+    assert needs.update(of(a="blocked").replace(sessions={"a": session}), NOW) == []
 
 
 def test_hostile_or_long_notification_text_is_made_inert_and_short() -> None:

@@ -133,7 +133,7 @@ async def test_selection_stays_for_the_next_dialog_after_a_startup_dialog_is_ans
 async def test_selection_stays_if_the_agent_has_another_request(window):
     first = PendingAgentRequest("1", "s", "hook", NOW, "permission", "Run", ("make",), ("Yes", "No"))
     sessions = {"row:api": Session("claude", "s", row="api")}
-    change(window.scene, sessions=sessions, requests={"1": first, "2": first._replace(id="2")})
+    change(window.scene, sessions=sessions, requests={"1": first, "2": first.replace(id="2")})
     answers = (questions.AnswerOption("1", "Yes", ALLOW_ONCE), questions.AnswerOption("2", "No", DENY))
     show(window, questions.AgentQuestion(first.lines, answers, first))
     window.selection.by_user = True

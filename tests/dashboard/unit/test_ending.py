@@ -87,7 +87,7 @@ async def test_discard_is_not_offered_for_a_shared_or_blocked_worktree():
     scene = tasks("tax", "cart")
     scene.put("api", "o")
     put_in_worktree(scene, "/src/shop/.claude/worktrees/own")
-    change(scene, rows={**scene.fleet.rows, "side": SHELL._replace(root=find_folder("tax"), beside=TAX)})
+    change(scene, rows={**scene.fleet.rows, "side": SHELL.replace(root=find_folder("tax"), beside=TAX)})
     window = Window(scene)
     for names in ([TAX], ["side"], ["api"], [TAX, CART]):
         await end(window, *names)
@@ -107,7 +107,7 @@ async def test_discard_is_not_offered_for_a_shared_or_blocked_worktree():
 )
 async def test_only_discarding_ends_a_busy_shell_and_only_the_command_that_was_named(choice, command_by_then, ended):
     def run_in_shell(command):
-        shell = SHELL._replace(root=find_folder("tax"), beside=TAX, foreground_program="x", shell_command=command)
+        shell = SHELL.replace(root=find_folder("tax"), beside=TAX, foreground_program="x", shell_command=command)
         change(window.scene, rows={**window.scene.fleet.rows, "side": shell})
 
     window = Window(tasks("tax"))

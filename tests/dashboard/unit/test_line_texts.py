@@ -47,7 +47,7 @@ async def test_heading_of_a_task_that_removed_tests_says_so():
     check = WorkCheck(
         CheckState.PASSED, turn_stamp=get_turn(line.agent, NOW).mark.stamp, doubts=WorkDoubts(lost_tests=("t",))
     )
-    state.client.show(state.fleet._replace(checks={line.agent.id: check}))
+    state.client.show(state.fleet.replace(checks={line.agent.id: check}))
     assert (
         "Removed tests" in format_pane_header(state.fleet, state.find_agent_list_entry("api-box"), NOW, "", 200).plain
     )
@@ -56,7 +56,7 @@ async def test_heading_of_a_task_that_removed_tests_says_so():
 async def test_task_that_ends_with_a_question_does_not_look_finished():
     window = Window(Night([("tax", "Round tax", "+ Which rate?", "")]))
     checks = window.scene.fleet.checks
-    change(window.scene, checks={key: one._replace(turn_end=TurnEnd(has_question=True)) for key, one in checks.items()})
+    change(window.scene, checks={key: one.replace(turn_end=TurnEnd(has_question=True)) for key, one in checks.items()})
     assert "1 asks" in draw(TopBar, window.state, lambda: True)
     assert wording.get_state_symbol_and_colour(window.entry(TAX))[1] == "blocked"
 
@@ -119,7 +119,7 @@ async def test_needs_says_how_to_go_on_with_a_held_agent():
 
 async def test_line_says_that_a_prompt_did_not_reach_its_ended_agent():
     window = Window({"api": "-"})
-    line = window.entry("api")._replace(why=AttentionReason.UNDELIVERED)
+    line = window.entry("api").replace(why=AttentionReason.UNDELIVERED)
     assert "not delivered" in wording.format_agent_summary(window.scene.fleet, line, NOW)
 
 
@@ -156,10 +156,10 @@ async def test_no_escape_in_a_title_project_branch_or_summary_is_drawn():
         assert "␛" in entry_text.collect_entry_text(window.state, window.entry(name)).summary
     change_row(window.scene, "api", label=HOSTILE, root=f"/src/{HOSTILE}", handle="")
     line = next(line for line in window.state.dashboard.all_agents.entries.values() if HOSTILE in line.name)
-    titled = line._replace(label=line.label._replace(title=HOSTILE, place=HOSTILE))
-    twin = titled._replace(identity="twin", label=titled.label._replace(place="tmux"))
+    titled = line.replace(label=line.label.replace(title=HOSTILE, place=HOSTILE))
+    twin = titled.replace(identity="twin", label=titled.label.replace(place="tmux"))
     projects = titles.name_projects([line, window.entry("zoo")])
-    untitled = line._replace(label=line.label._replace(name=f"{HOSTILE}/branch", title=""))
+    untitled = line.replace(label=line.label.replace(name=f"{HOSTILE}/branch", title=""))
     for lines in ([untitled], [titled, twin]):
         drawn = repr(titles.build_titles([(one.sort_key.section, one) for one in lines], projects))
         assert "␛" in drawn
@@ -175,7 +175,7 @@ async def test_pane_shows_a_question_that_is_not_in_the_terminal_and_draws_no_es
     shown = window.scene.fleet
     asks = window.entry("api")
     failed = window.entry("docs")
-    noted = asks._replace(mark=asks.mark._replace(note=HOSTILE))
+    noted = asks.replace(mark=asks.mark.replace(note=HOSTILE))
     for content in (
         wording.format_note_below_terminal(shown, asks, NOW),
         wording.format_note_below_terminal(shown, failed, NOW),
@@ -266,8 +266,8 @@ def test_titles_are_cut_at_the_end_unless_that_makes_two_alike(shortened):
 
 async def test_shells_of_a_second_agent_in_a_folder_show_no_ids():
     window = Window({"api": "o"})
-    owner = window.scene.fleet.rows["api"]._replace(label="api~2")
-    shells = {key: owner._replace(id=key, agent="none", handle="", beside="api") for key in ("c633.sh", "c6c7.sh")}
+    owner = window.scene.fleet.rows["api"].replace(label="api~2")
+    shells = {key: owner.replace(id=key, agent="none", handle="", beside="api") for key in ("c633.sh", "c6c7.sh")}
     change(window.scene, rows={"api": owner, **shells})
     lines = [window.entry(key) for key in shells]
     assert {(line.title, line.caption) for line in lines} == {("shell", "shell in api")}

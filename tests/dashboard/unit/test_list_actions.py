@@ -115,7 +115,7 @@ async def test_account_change_moves_only_the_agents_that_are_still_stopped_at_th
 async def test_cancelled_allow_all_allows_nothing():
     scene = tasks("tax", "cart")
     request = PendingAgentRequest("", "", "hook", NOW, "permission", "Run", (), ("Yes", "No"), command="make")
-    change(scene, requests={name: request._replace(id=name, session=name) for name in ("tax", "cart")})
+    change(scene, requests={name: request.replace(id=name, session=name) for name in ("tax", "cart")})
     window = Window(scene, TAX)
     for choice in (0, 1):
         window.screen.choices = [choice]
@@ -160,7 +160,7 @@ async def test_failure_to_mark_as_seen_is_shown():
 
 def edit_work(window, version):
     folder = find_folder("tax")
-    change(window.scene, git={folder: window.scene.fleet.git[folder]._replace(contents=version)})
+    change(window.scene, git={folder: window.scene.fleet.git[folder].replace(contents=version)})
 
 
 def accept_tax(window):

@@ -129,7 +129,7 @@ async def test_jump_is_not_tried_to_a_pane_that_this_terminal_cannot_reach(monke
     browser = SimpleNamespace(is_web=True)
     assert pane_actions.can_jump_to_tmux_pane(terminal, IN_TMUX)
     assert not pane_actions.can_jump_to_tmux_pane(browser, IN_TMUX)
-    assert not pane_actions.can_jump_to_tmux_pane(terminal, IN_TMUX._replace(elsewhere=True))
+    assert not pane_actions.can_jump_to_tmux_pane(terminal, IN_TMUX.replace(elsewhere=True))
     monkeypatch.setenv("TMUX", "/nonexistent/other,1,0")
     outcome = await pane_actions.jump_to_tmux_pane(terminal, "api", IN_TMUX, show_way_back=False)
     assert "To attach: tmux" in outcome.message
@@ -176,10 +176,10 @@ async def test_next_agent_does_not_count_as_chosen_when_the_selected_one_disappe
 
 async def test_cursor_follows_an_agent_that_gets_a_new_id(window):
     rows = {**window.scene.fleet.rows}
-    rows["api2"] = rows.pop("api")._replace(id="api2")
+    rows["api2"] = rows.pop("api").replace(id="api2")
     listed = window.scene.fleet.registry_entries
     change(
-        window.scene, rows=rows, registry_entries={**listed, "api-box": listed["api-box"]._replace(workspace_id="api2")}
+        window.scene, rows=rows, registry_entries={**listed, "api-box": listed["api-box"].replace(workspace_id="api2")}
     )
     window.scene.put("new", "? make")
     window.selection.lines.set_entries(window.state.dashboard.all_agents.entries)
@@ -229,7 +229,7 @@ async def test_click_on_a_line_that_has_just_changed_does_nothing(clock, monkeyp
 
 async def test_jump_does_not_enter_the_old_pane_of_an_ended_session(window):
     actions = pane_actions.PaneActions(window.screen, window.selection, window.focus, window.pane, window.seen)
-    actions._jump_to_tmux_pane(window.entry("api")._replace(state=State.ENDED), IN_TMUX)
+    actions._jump_to_tmux_pane(window.entry("api").replace(state=State.ENDED), IN_TMUX)
     await window.screen.finish()
     assert "has ended" in window.message
 
@@ -237,10 +237,10 @@ async def test_jump_does_not_enter_the_old_pane_of_an_ended_session(window):
 async def test_entry_stays_with_its_own_address_when_another_takes_over_its_terminal(window):
     shown = window.entry("api")
     listed = window.scene.fleet.registry_entries
-    joined = listed["api-box"]._replace(handle="second")
+    joined = listed["api-box"].replace(handle="second")
     change(
         window.scene,
-        registry_entries={**listed, "second": joined, "api-box": listed["api-box"]._replace(workspace_id="")},
+        registry_entries={**listed, "second": joined, "api-box": listed["api-box"].replace(workspace_id="")},
     )
     change_row(window.scene, "api", handle="second")
     assert window.state.refresh_entry(shown).agent.address == "api-box"

@@ -96,7 +96,7 @@ def _without_dialogs(monkeypatch):
 @pytest.mark.usefixtures("_without_dialogs")
 @pytest.mark.parametrize("reason", ["", "is_new", "is_setup_approved", "is_check_approved", "is_teardown_approved"])
 async def test_user_is_asked_about_a_new_project_or_an_unapproved_command(reason):
-    screen = create_screen(QUESTION._replace(**{reason: reason == "is_new"}) if reason else QUESTION)
+    screen = create_screen(QUESTION.replace(**{reason: reason == "is_new"}) if reason else QUESTION)
     answer = await project.ask_if_due(screen, screen.machine_state, "/src", for_new_worktree=True, needs_check=True)
     assert answer is (False if reason else None)
 
@@ -119,7 +119,7 @@ async def submit(form, result=FAILED, question=None):
 async def test_nothing_starts_if_the_task_is_too_long_or_a_question_is_cancelled():
     assert await submit(StartAgentForm(agent="command", task="x" * (PROMPT_CHARS + 1))) == (FormError, 0)
     assert await submit(StartAgentForm(task="/review the cart")) == (None, 0)
-    assert await submit(StartAgentForm(), question=QUESTION._replace(is_new=True)) == (None, 0)
+    assert await submit(StartAgentForm(), question=QUESTION.replace(is_new=True)) == (None, 0)
 
 
 async def test_retry_of_a_failed_start_makes_no_second_agent_worktree_or_branch_name():

@@ -25,7 +25,7 @@ async def test_tab_does_not_say_idle_while_a_machine_cannot_be_seen():
     assert read_state() == "clear"
     state.dashboard.is_loading_machines = False
     seen = state.client.fleet
-    state.client.fleet = seen._replace(registry=RegistryReadResult())
+    state.client.fleet = seen.replace(registry=RegistryReadResult())
     assert read_state() == "clear"
     state.client.fleet = seen
     state.dashboard.add_machine("atlas", Scene({})).outage = MachineOutage("at\x07las", "offline", "", NOW, NOW)

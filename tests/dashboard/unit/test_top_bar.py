@@ -49,7 +49,7 @@ async def test_top_bar_says_what_waits_and_what_is_not_known(prepare, words):
 
 async def test_banner_names_the_holder_of_a_stuck_lock():
     window = Window({})
-    change(window.scene, lock=OTHER_MACHINE_LOCK._replace(holder=f"{HOSTILE} pid 9"))
+    change(window.scene, lock=OTHER_MACHINE_LOCK.replace(holder=f"{HOSTILE} pid 9"))
     assert SHOWN in draw(StuckLockBanner, window.state)
     banner = SimpleNamespace(_machine_state=window.state, _available_width=200)
     assert all(SHOWN in text.plain for text in StuckLockBanner._format_stuck_lock(banner))

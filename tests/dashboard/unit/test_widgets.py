@@ -135,7 +135,7 @@ async def test_ticked_options_are_submitted_only_by_enter_in_the_list(focused, e
 
 
 async def test_diff_folds_only_viewed_files_and_drops_a_selection_whose_rows_move():
-    file = ChangedFile("a", "modified")._replace(blobs=("1", "2"))
+    file = ChangedFile("a", "modified").replace(blobs=("1", "2"))
     fold = SimpleNamespace(new=1, hidden_count=1)
     view = SimpleNamespace(files=[file], rows={"a": []}, range_from=3, size=SimpleNamespace(height=9))
     view.move_cursor = view.find_screen_row_of_diff_line = ignore

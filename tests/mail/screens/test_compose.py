@@ -156,7 +156,7 @@ async def test_keyboard_completion_takes_the_highlighted_handle(comm_home: Path)
 
 
 async def test_recipient_whose_agent_was_just_stopped_is_not_shown_as_online():
-    row = ROWS["ws-myrepo-9f31"]._replace(phase="stopped", last_session=Session("claude", "s"))
+    row = ROWS["ws-myrepo-9f31"].replace(phase="stopped", last_session=Session("claude", "s"))
     app = SotApp(FakeClient(fleet(rows={row.id: row})))
     async with app.run_test(size=(80, 24)):
         await app.push_screen(dialog := make_compose_dialog_for_address(app.machine_state, "MyRepo-box"))

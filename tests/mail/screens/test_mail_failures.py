@@ -66,7 +66,7 @@ async def test_composed_message_goes_to_the_typed_address_and_is_kept_until_sent
 
     engine = Engine()
     others = agents({"old": entry(seen=9000), "a": entry(seen=9000)})
-    engine.show(engine.fleet._replace(registry_entries={**engine.fleet.registry_entries, **others}))
+    engine.show(engine.fleet.replace(registry_entries={**engine.fleet.registry_entries, **others}))
     monkeypatch.setattr(sanitized, "PASTE_LIMIT", 4)
     async with open_scene(engine, SIZE) as one:
         window = one.app.machine_state
@@ -156,7 +156,7 @@ async def test_unfinished_unconfirmed_or_orphaned_draft_is_not_sent_or_deleted()
         screen = one.app.screen
         screen.action_send()
         await cancel(0)
-        engine.show(engine.fleet._replace(registry_entries={}))
+        engine.show(engine.fleet.replace(registry_entries={}))
         screen.action_send()
         await press(one)
         assert "nobody to write to" in one.widget_text("#compose-result")
@@ -253,7 +253,7 @@ async def test_message_is_not_marked_under_another_screen_or_in_a_read_only_wind
         if obstacle == "covered":
             await show(one, DraftsScreen(one.app.machine_state))
         elif obstacle == "read-only":
-            engine.fleet = engine.fleet._replace(role=EngineRole.VIEWER)
+            engine.fleet = engine.fleet.replace(role=EngineRole.VIEWER)
         engine.moment += 60
         screen.pane.note_shown_messages()
         await screen.pane.shown.wait_until_stored()

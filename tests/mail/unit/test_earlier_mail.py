@@ -46,7 +46,7 @@ def start_new_agent(mail, started_at=None):
 
 
 @pytest.mark.parametrize(
-    ("past", "unread"), [(None, 0), (PAST._replace(fork=True), 0), (PAST, 1)], ids=["new", "forked", "resumed"]
+    ("past", "unread"), [(None, 0), (PAST.replace(fork=True), 0), (PAST, 1)], ids=["new", "forked", "resumed"]
 )
 async def test_only_a_resumed_agent_gets_the_mail_of_a_removed_one(bench, past, unread):
     await bench.create(**AGENT)

@@ -35,13 +35,13 @@ async def deliver(mail, request=REQUEST, delay=0):
 async def test_message_is_refused_if_its_recipient_cannot_take_it_here_and_now(mail, monkeypatch):
     mail.register("old", last_seen="2001-01-01T00:00:00Z")
     mail.register("far", host="atlas")
-    unknown = REQUEST._replace(to="nobody")
+    unknown = REQUEST.replace(to="nobody")
     assert "offered" in await deliver(mail, unknown)
-    assert "no box knows" in await deliver(mail, unknown._replace(forwarded=True))
-    assert "no box knows" in await deliver(mail, REQUEST._replace(to="far", offered=True))
-    assert "no live session" in await deliver(mail, REQUEST._replace(to="old"))
+    assert "no box knows" in await deliver(mail, unknown.replace(forwarded=True))
+    assert "no box knows" in await deliver(mail, REQUEST.replace(to="far", offered=True))
+    assert "no live session" in await deliver(mail, REQUEST.replace(to="old"))
     mail.register("../api")
-    assert await deliver(mail, REQUEST._replace(to="../api"))
+    assert await deliver(mail, REQUEST.replace(to="../api"))
     assert "was busy" in await deliver(mail, unknown, delay=60)
     assert "was busy" in await deliver(mail, delay=60)
     with monkeypatch.context() as patch:
@@ -97,7 +97,7 @@ async def test_remaining_senders_are_told_if_a_batch_fails_after_one_has_left(ma
 
 
 async def test_forwarded_message_succeeds_only_on_the_hubs_ok_and_never_loops(mail, hub):
-    assert "not its folder's hub" in await deliver(mail, REQUEST._replace(forwarded=True))
+    assert "not its folder's hub" in await deliver(mail, REQUEST.replace(forwarded=True))
     assert "was busy" in await deliver(mail, delay=60)
     assert (hub.requests, await deliver(mail)) == (0, "")
     assert REQUEST.to_forwarding_payload()["forwarded"] is True
@@ -114,4 +114,4 @@ async def test_forwarded_message_succeeds_only_on_the_hubs_ok_and_never_loops(ma
 @pytest.mark.usefixtures("hub")
 async def test_only_the_hub_offers_a_message_to_other_machines(mail):
     mail.registry.with_name("inbox-lock-manager").write_text(f"{mounts.identify_file_locking_system(mail.home)}\nm1\n")
-    assert "no box knows" in await deliver(mail, REQUEST._replace(to="nobody"))
+    assert "no box knows" in await deliver(mail, REQUEST.replace(to="nobody"))

@@ -61,7 +61,7 @@ def test_no_mail_is_sent_or_read_until_the_users_address_is_verified(mail, servi
     elif fault == "unreadable":
         mail.registry.write_text("{broken")
     else:
-        refused = operator.verify_user_address(mail.home, os.environ, service.user)._replace(refusal="it may not")
+        refused = operator.verify_user_address(mail.home, os.environ, service.user).replace(refusal="it may not")
         monkeypatch.setattr(operator, "verify_user_address", lambda *_: refused)
         assert operator.remove_offline_address(mail.home, os.environ, service.user, "old").message == "it may not"
     assert service.send("api", "hello").message.startswith("FAILED -> @api")
@@ -214,14 +214,14 @@ async def test_reply_that_quotes_an_open_question_answers_it(engine, monkeypatch
     answers = []
     question = PendingAgentRequest("0123abcd", "api", "mail", 0, "question", "Which?", (), ())
     monkeypatch.setitem(HANDLERS, AnswerAgentRequest, CommandHandler(answer, None, False))
-    engine.core.fleet = engine.core.fleet._replace(operator=ME, mail={ME: InboxSummary(questions=(question,))})
+    engine.core.fleet = engine.core.fleet.replace(operator=ME, mail={ME: InboxSummary(questions=(question,))})
     await engine.run_command(SendMessage("api", "> [question 0123abcd] Which?\nThis one"))
     assert answers == [AnswerAgentRequest("0123abcd", (), "This one")]
 
 
 async def test_no_cursor_can_be_moved_while_another_engine_is_the_host(engine, mail):
     mail.deliver(ME)
-    engine.core.fleet = engine.core.fleet._replace(role=EngineRole.VIEWER)
+    engine.core.fleet = engine.core.fleet.replace(role=EngineRole.VIEWER)
     page = await engine.run_command(POLL)
     assert (page.total, page.batch) == (1, 0)
 

@@ -220,7 +220,7 @@ async def test_prompt_draft_lookup_ignores_other_agents_messages_and_edits(windo
 
 async def test_prompt_follows_a_restarted_agent_and_a_message_stays_a_message(engine, window):
     def run_as(pid):
-        engine.show(engine.fleet._replace(sessions={"session:claude:one": Session("claude", "one", pid=pid)}))
+        engine.show(engine.fleet.replace(sessions={"session:claude:one": Session("claude", "one", pid=pid)}))
         return window.find_agent_list_entry("session:claude:one")
 
     recipients.get_prompt_draft(window, [run_as(7)]).text = "mine"
@@ -229,7 +229,7 @@ async def test_prompt_follows_a_restarted_agent_and_a_message_stays_a_message(en
     assert recipients.get_prompt_draft(window, [window.find_agent_list_entry(A)]).text == ""
     assert recipients.find_destination(window, "a-box") is None
     engine.make_peers("b")
-    engine.show(engine.fleet._replace(registry_entries={}))
+    engine.show(engine.fleet.replace(registry_entries={}))
     assert recipients.make_draft_for_agent(window.find_agent_list_entry(B), "slot", "").recipients == ()
 
 

@@ -93,7 +93,7 @@ def test_message_that_was_read_ahead_is_not_new_while_the_inbox_is_unreadable(de
     desk.send("web", ME, to="")
     desk.send("api", ME)
     desk.show("api")
-    fleet = desk.fleet._replace(mail={ME: desk.count()})
+    fleet = desk.fleet.replace(mail={ME: desk.count()})
     desk.inbox(ME).unlink()
     desk.inbox(ME).mkdir()
     assert fleet_events._apply_mail_counts(fleet, {ME: desk.count()}).get_mail(ME).unseen_count == 0
@@ -175,7 +175,7 @@ async def test_only_the_host_marks_messages(desk, stopped_engine, role):
     desk.send("api", ME)
     core = stopped_engine.core
     core.provide(create_mail_service, desk.service)
-    core.fleet = desk.fleet._replace(role=role)
+    core.fleet = desk.fleet.replace(role=role)
     await CommandContext(core).run_command(MarkMessagesShown(desk.read_pair("api").messages))
     assert desk.read_cursor() == (1 if role is EngineRole.HOST else 0)
 
@@ -185,7 +185,7 @@ def test_only_the_host_forgets_the_polled_messages_of_a_replaced_inbox(desk, rol
     desk.send("api", ME)
     desk.poll()
     desk.inbox(ME).write_bytes(b"another line\n")
-    desk.fleet = desk.fleet._replace(role=role)
+    desk.fleet = desk.fleet.replace(role=role)
     assert [summary.unread for summary in desk.list_threads().threads] == [0]
     assert len(desk.store.get_unopened_messages(ME)) == (0 if role is EngineRole.HOST else 1)
 

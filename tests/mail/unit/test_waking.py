@@ -37,7 +37,7 @@ class Agent(KnowsBuiltInAgents):
 
     def __init__(self, mail, clock):
         self.mail = mail
-        self.home = mail.home._replace(clock=clock)
+        self.home = mail.home.replace(clock=clock)
         self.rows = [ROW]
         self.log = []
         self.sessions = {}

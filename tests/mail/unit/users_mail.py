@@ -29,7 +29,7 @@ class UsersMail:
         self.user = operator.get_user_identity(mail.home, os.environ, "")
         assert operator.register_user_address(mail.home, os.environ, self.user) == ME
         entries = {handle: RegistryEntry(handle, "box") for handle in (ME, "api")}
-        self.fleet = Fleet(self.home.path, "box")._replace(operator=ME, registry_entries=entries, role=EngineRole.HOST)
+        self.fleet = Fleet(self.home.path, "box").replace(operator=ME, registry_entries=entries, role=EngineRole.HOST)
         self.restart()
 
     def restart(self):

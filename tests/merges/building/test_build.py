@@ -34,22 +34,22 @@ def test_merge_is_built_instead_of_fast_forwarded_if_anything_could_change_the_r
     merge = MergeOptions("merge")
     assert is_plain_fast_forward(plan, merge)
     assert not is_plain_fast_forward(plan, MergeOptions("rebase"))
-    assert not is_plain_fast_forward(plan, merge._replace(message="Mine"))
+    assert not is_plain_fast_forward(plan, merge.replace(message="Mine"))
     for other in (
         with_commits(plan, behind=1),
         with_commits(plan, earlier_tips=("1",), has_borrowed=True),
-        plan._replace(config={"merge.verifysignatures": "true"}),
-        plan._replace(config={"merge.ff": "false"}),
-        plan._replace(source=plan.repo.main),
+        plan.replace(config={"merge.verifysignatures": "true"}),
+        plan.replace(config={"merge.ff": "false"}),
+        plan.replace(source=plan.repo.main),
     ):
         assert not is_plain_fast_forward(other, merge)
-    assert plan._replace(config={"branch.main.mergeoptions": "--no-ff"}).will_create_merge_or_squash_commit(merge)
+    assert plan.replace(config={"branch.main.mergeoptions": "--no-ff"}).will_create_merge_or_squash_commit(merge)
 
 
 def test_planned_commit_is_merged_even_if_the_branch_has_moved_or_a_tag_has_its_name(repo, bench):
     main = repo.commit(repo.main, {"m": "m\n"})
     plan = repo.replan(head=repo.head())
-    other = with_commits(repo.planned("b"), start=main, behind=1)._replace(onto=main)
+    other = with_commits(repo.planned("b"), start=main, behind=1).replace(onto=main)
     for name in "ab":
         repo.commit(repo.tree(name), {"later": name})
         repo.git("tag", f"wt/{name}", f"refs/heads/wt/{name}")
@@ -97,7 +97,7 @@ def test_conflicting_files_land_only_with_a_recorded_resolution_that_is_disclose
     for method in ("merge", "rebase"):
         assert catch_stop(build, bench, plan, method).message == "wt/a conflicts with main in one"
     repo.configure("rerere", enabled="true")
-    plan = plan._replace(config={**plan.config, "rerere.enabled": "true"})
+    plan = plan.replace(config={**plan.config, "rerere.enabled": "true"})
     assert catch_stop(build, bench, plan).failure is CONFLICT
     (recorded,) = (repo.git_folder / "rr-cache").iterdir()
     repo.write(recorded, {"postimage": "both\n"})
@@ -145,7 +145,7 @@ def test_rebase_continues_past_a_changelog_conflict_unless_git_cannot_commit(rep
     assert text.endswith("- Old\n- Ours\n- Theirs")
     repo.configure("commit", gpgSign="true")
     repo.configure("gpg", program="false")
-    plan = plan._replace(config={**plan.config, "rerere.enabled": "true"})
+    plan = plan.replace(config={**plan.config, "rerere.enabled": "true"})
     assert catch_stop(build, bench, plan, "rebase").failure is REJECTED
 
 

@@ -24,11 +24,11 @@ SQUASH = MergeOptions("squash")
 def plan_with(repo, name="a", **commands):
     """Return a plan whose commands also write their names to the log."""
     logged = {step: f"echo {step} >>{repo.log}; {command}" for step, command in commands.items()}
-    return repo.planned(name, **logged)._replace(consent=RemovalConsent(teardown=logged.get("teardown", "")))
+    return repo.planned(name, **logged).replace(consent=RemovalConsent(teardown=logged.get("teardown", "")))
 
 
 def check(repo, plan, *, with_base=False, once=False, **callbacks):
-    with Workbench(repo.context._replace(**callbacks)) as bench:
+    with Workbench(repo.context.replace(**callbacks)) as bench:
         base = ("main", repo.base) if with_base else None
         return bench.check(plan, plan.source.head, plan.result.tree, base, once=once)
 
@@ -51,13 +51,13 @@ def test_passing_check_runs_the_teardown_once_and_removes_copied_secrets(repo):
 def test_work_and_not_the_base_is_blamed_if_only_leftovers_would_let_the_check_pass(repo):
     notice = f"test ! -e left || echo left >>{repo.log}"  # a teardown may need the files of its run
     plan = plan_with(repo, check="test ! -e a || test -e left || { touch left; false; }", teardown=notice)
-    result = catch_stop(check, repo, plan._replace(uncommitted_files=("loose",)), with_base=True)
+    result = catch_stop(check, repo, plan.replace(uncommitted_files=("loose",)), with_base=True)
     assert (result.failure, repo.read_log()) == (CHECK, ["check", "teardown", "left"] * 2 + ["check", "teardown"])
     assert (result.ran_without_files, "without 1 uncommitted file: loose" in result.message) == (True, True)
 
 
 def test_agent_is_not_asked_to_fix_a_check_that_also_fails_on_the_base(repo):
-    plan = plan_with(repo, check="false", teardown=":")._replace(consent=RemovalConsent())
+    plan = plan_with(repo, check="false", teardown=":").replace(consent=RemovalConsent())
     result = catch_stop(check, repo, plan, with_base=True, once=True)
     assert (result.failure, result.fix_prompt) == (PROJECT, "")
     assert repo.read_log() == ["check", "check"]  # and the teardown is not approved
@@ -81,7 +81,7 @@ def test_user_is_told_if_a_check_before_a_push_passes_only_on_its_second_run(rep
 
 def test_check_at_the_end_of_a_turn_sees_the_merged_files_if_the_target_has_moved(repo):
     plan = plan_with(repo, check="test -e b")
-    workbench.check_predicted_result(repo.context, plan._replace(result=repo.planned("b").result))
+    workbench.check_predicted_result(repo.context, plan.replace(result=repo.planned("b").result))
     assert repo.read_log() == ["check"]
 
 
@@ -96,7 +96,7 @@ def test_failed_setup_runs_no_check_and_its_servers_are_stopped(repo):
 
 def test_setup_that_fails_only_because_of_an_old_build_cache_runs_again_without_it(repo):
     plan = plan_with(repo, setup="mkdir out && touch out/file", check=":", teardown=":")
-    plan = plan._replace(settings=plan.settings._replace(generated=("out",)))
+    plan = plan.replace(settings=plan.settings.replace(generated=("out",)))
     for _ in range(2):
         check(repo, plan)
     assert repo.read_log()[3:] == ["setup", "teardown", "setup", "check", "teardown"]
@@ -148,7 +148,7 @@ def test_check_sees_only_its_own_commit_after_a_later_task_was_built_or_checked(
     commands = {"check": "test -e a && test ! -e b && test ! -e left && touch left", "teardown": ":"}
     plan, later = (plan_with(repo, name, **commands) for name in "ab")
     with Workbench(repo.context) as bench:
-        bench.build(with_commits(later, start=repo.head())._replace(onto=repo.head()), SQUASH, None)
+        bench.build(with_commits(later, start=repo.head()).replace(onto=repo.head()), SQUASH, None)
         for _ in range(2):
             bench.check(plan, repo.head(), plan.result.tree, None, once=True)
         assert repo.read_log() == ["check", "teardown"] * 2
@@ -173,5 +173,5 @@ def test_hook_and_check_share_one_setup_of_all_the_tasks(repo):
 
 def test_build_stops_if_cancelled_before_or_while_git_runs(repo):
     repo.install_hook("commit-msg", f"echo hook >>{repo.log}")
-    with Workbench(repo.context._replace(is_cancelled=repo.log.exists)) as bench:
+    with Workbench(repo.context.replace(is_cancelled=repo.log.exists)) as bench:
         assert catch_stop(bench.build, repo.planned(), SQUASH, None).failure is MergeFailureReason.CANCELLED

@@ -75,8 +75,8 @@ def test_conflicting_lock_file_lands_only_if_its_tool_succeeds_and_keeps_both_si
     plan = repo.planned()
 
     def build(command):
-        result = plan.result._replace(lock_files=(LockConflict("uv.lock", command, blobs),), differs_from_git=True)
-        return bench.build(plan._replace(result=result), SQUASH, None)
+        result = plan.result.replace(lock_files=(LockConflict("uv.lock", command, blobs),), differs_from_git=True)
+        return bench.build(plan.replace(result=result), SQUASH, None)
 
     assert relocking.merge_package_tables(*sides) == merged
     with Workbench(repo.context) as bench:
@@ -94,7 +94,7 @@ def test_follower_that_is_sent_back_keeps_its_failure_and_gets_its_base(repo, mo
     assert (after, "git merge wt/a" in prompt, "Fix the test" in prompt) == (0, True, True)
     assert not ReviewStore(os.environ, str(repo.a)).load_last_reviewed_version().tree, "nobody has seen its work"
     assert base_branch.read_worktree_origin(repo.planned("b").work_tree.git_folder).builds_on == "wt/a"
-    steps = send_back.prepare_round(os.environ, [tasks[0], tasks[1]._replace(is_conflict=True)], "merge")
+    steps = send_back.prepare_round(os.environ, [tasks[0], tasks[1].replace(is_conflict=True)], "merge")
     assert [(position, after) for position, (_, after) in steps.items()] == [(1, None), (0, 1)]
     unread = changes.GitSnapshot(0, ("git took too long",))
     monkeypatch.setattr(send_back.ReviewDiffReader, "take_snapshot", lambda *_: unread)

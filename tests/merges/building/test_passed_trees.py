@@ -18,7 +18,7 @@ def test_pass_does_not_count_if_it_is_withdrawn_expired_or_for_other_commands(re
     passed_trees.record_pass(plan, "new")
     passed_trees.forget_pass(plan, "withdrawn")
     assert [passed_trees.has_passed(plan, tree) for tree in ("new", "withdrawn")] == [True, False]
-    others = (repo.planned(check="make all"), repo.planned(check="make", setup="x"), plan._replace(common="/other"))
+    others = (repo.planned(check="make all"), repo.planned(check="make", setup="x"), plan.replace(common="/other"))
     assert not any(passed_trees.has_passed(other, "new") for other in others)
     assert not os.path.exists(old)
 

@@ -30,7 +30,7 @@ def write_hook(project, name, script, folder=".git/hooks"):
 
 def execute(project, name, *, method="merge", merge_id="", **callbacks):
     home = get_current_comm_home()
-    context = MergeContext(home, list, lambda _: None, lambda _: None)._replace(**callbacks)
+    context = MergeContext(home, list, lambda _: None, lambda _: None).replace(**callbacks)
     plan = planning.plan_merge(home, str(project.tree(name)), [], clean=False)
     return merge_one(context, plan, plans.MergeOptions(method, clean=False, merge_id=merge_id))
 
@@ -401,7 +401,7 @@ def test_originals_of_copied_files_stay_if_a_command_has_linked_their_folder(rep
 def test_scratch_worktree_of_a_sparse_checkout_has_at_least_the_files_of_the_agent(repo):
     repo.write(repo.git_folder, {scratches.PATTERNS_FILE: "/one\n"})
     plan = repo.planned()
-    plan = plan._replace(config={**plan.config, "core.sparsecheckout": "true"})
+    plan = plan.replace(config={**plan.config, "core.sparsecheckout": "true"})
     assert scratches.build_patterns(plan, ()) == ""
     repo.write(Path(plan.work_tree.git_folder), {scratches.PATTERNS_FILE: "/one\n"})
     assert not (check_out(repo, plan)[1] / "two").exists()

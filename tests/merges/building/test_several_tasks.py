@@ -37,7 +37,7 @@ def add_task(repo, name, files, base="main"):
 
 
 def into_main(task):
-    return task._replace(plan=task.plan._replace(target="main"))
+    return task.replace(plan=task.plan.replace(target="main"))
 
 
 def build_request(repo, *tasks):
@@ -66,7 +66,7 @@ def test_conflict_names_the_other_task_and_is_reported_before_the_rest_goes_on(r
         repo.commit(folder, {"one": f"{folder.name}\n"})
     is_returned = return_from_request(repo, "a")
     staying = {}
-    context = repo.context._replace(on_staying=staying.update)
+    context = repo.context.replace(on_staying=staying.update)
     tasks = plan_tasks(repo, "ab", for_request=for_request)
     first, second = (
         landing.deliver_tasks(context, tasks, lambda _: SENT) if for_request else landing.land_tasks(context, tasks)
@@ -99,7 +99,7 @@ def test_follower_stays_with_a_task_that_fails(repo):
     repo.configure(check="test ! -e a")
     stages = []
     tasks = map(into_main, plan_tasks(repo, "bac"))
-    results = landing.land_tasks(repo.context._replace(on_stage=stages.append), list(tasks))
+    results = landing.land_tasks(repo.context.replace(on_stage=stages.append), list(tasks))
     assert results[2].follows == "wt/a"
     assert repo.files() == ["b"]
     assert stages.index(MergeStage.CHECK) < stages.index(MergeStage.HALVING)
@@ -128,7 +128,7 @@ def test_landing_records_its_tasks_and_clears_one_that_changed_nothing(repo):
     repo.occupants.append(AgentOrShellInFolder("a", str(repo.a), row="r", at_rest=True, turn=turn))
     stages = []
     tasks = plan_tasks(repo, ["a", "idle"], clean=True)
-    results = landing.land_tasks(repo.context._replace(on_stage=stages.append), tasks)
+    results = landing.land_tasks(repo.context.replace(on_stage=stages.append), tasks)
     assert [result.commit for result in results] == [repo.tip()] * 2
     assert MergeStage.CLEANUP in stages
     merges = records.read_merge_records(repo.home, str(repo.git_folder))
@@ -142,7 +142,7 @@ def test_landing_records_its_tasks_and_clears_one_that_changed_nothing(repo):
 @pytest.mark.parametrize("is_pushed", [False, True])
 def test_result_says_what_the_upstream_lacks(repo, is_pushed):
     upstream = Upstream("refs/remotes/origin/main", "origin", repo.head() if is_pushed else repo.base)
-    (result,) = repo.land(build_task(repo.planned()._replace(upstream=upstream)))
+    (result,) = repo.land(build_task(repo.planned().replace(upstream=upstream)))
     assert result.message.endswith("main is 1 commit ahead of origin/main") is not is_pushed
 
 
@@ -190,27 +190,27 @@ def test_files_are_replaced_although_git_has_not_seen_them_since_they_were_touch
 
 
 def test_late_change_stops_all_but_a_clean_up_and_an_update_that_sends_nothing_new(repo):
-    plan = repo.planned()._replace(clearance=Clearance(late_change="Changed"))
+    plan = repo.planned().replace(clearance=Clearance(late_change="Changed"))
     squash = MergeOptions("squash")
     assert plan.explain_refusal(squash) == "Changed"
     assert with_commits(plan, own=()).explain_refusal(squash) is None
     sent = CombinedTask(str(repo.a), str(repo.a), "wt/a", repo.head(), "A")
-    in_request = plan._replace(combined_request=build_request(repo, sent), uncommitted_files=("late",))
-    update = in_request._replace(for_request=True)
+    in_request = plan.replace(combined_request=build_request(repo, sent), uncommitted_files=("late",))
+    update = in_request.replace(for_request=True)
     assert in_request.explain_refusal(squash) == "Changed"
     assert update.explain_refusal(squash) is None
-    assert update.explain_refusal(squash._replace(commit_message="Rest")) == "Changed"
+    assert update.explain_refusal(squash.replace(commit_message="Rest")) == "Changed"
 
 
 def test_default_method_is_the_projects_unless_the_work_is_in_a_request_or_there_is_none(repo):
     plan = repo.planned(method="squash")
     assert plan.default_method == "squash"
-    assert plan._replace(combined_request=build_request(repo)).default_method == "pr"
+    assert plan.replace(combined_request=build_request(repo)).default_method == "pr"
     assert with_commits(plan, own=()).default_method == "merge"
 
 
 def test_only_a_method_that_writes_a_commit_needs_an_identity(repo):
-    plan = repo.planned()._replace(lacks_identity=True)
+    plan = repo.planned().replace(lacks_identity=True)
     assert wording.describe_merge_blocker(plan, MergeOptions("merge")) == ""
     assert wording.describe_merge_blocker(plan, MergeOptions("squash")) == wording.NO_IDENTITY
 
@@ -224,7 +224,7 @@ def test_main_checkout_of_a_submodule_is_its_folder_and_not_its_git_folder(repo)
 
 def test_plan_for_a_later_commit_knows_what_the_branch_has_from_the_remote(repo):
     repo.git("update-ref", "refs/remotes/origin/main", repo.head())
-    work_tree = repo.planned().work_tree._replace(head=repo.commit(repo.a, {"own": "\n"}))
+    work_tree = repo.planned().work_tree.replace(head=repo.commit(repo.a, {"own": "\n"}))
     plan = planning.plan_merge_of_committed_work(work_tree, (), repo.create_commit("wt/b", repo.head("b")))
     assert plan.commit_subjects == ("Write own",)
     assert plan.commits_behind_target == 2

@@ -20,7 +20,7 @@ pytestmark = pytest.mark.guard
 
 def decide(repo, folder, *, is_rejected=False, **work_facts):
     snapshot = recording.take_snapshot(os.environ, str(folder))
-    work = recording.describe_work(snapshot, is_rejected=is_rejected)._replace(**work_facts)
+    work = recording.describe_work(snapshot, is_rejected=is_rejected).replace(**work_facts)
     version = {"rejected_version" if is_rejected else "accepted_version": snapshot.require_version()}
     write_decisions(repo.home.disk, os.environ, {"task": Decision(work=work, **version)})
 

@@ -10,7 +10,7 @@ pytestmark = pytest.mark.guard
 
 
 def select(repo, head, onto="", **options):
-    work_tree = repo.planned().work_tree._replace(head=head)
+    work_tree = repo.planned().work_tree.replace(head=head)
     return select_commits_to_merge(work_tree, onto or repo.tip(), is_current=not onto, **options)
 
 

@@ -32,8 +32,8 @@ def test_forecast_for_uncommitted_files_reports_a_conflict_or_unknown_and_writes
         ("main", ("one",)), ("wt/b", ("two",)),
     ]  # fmt: skip
     assert (set(repo.git_folder.glob("objects/*/*")), list(repo.root.glob("sot-conflicts-*"))) == (before, [])
-    elsewhere = other._replace(base_commit="", work_tree=other.work_tree._replace(base="next"))
-    assert predict(one._replace(base_commit=""), elsewhere) == ((), "")
+    elsewhere = other.replace(base_commit="", work_tree=other.work_tree.replace(base="next"))
+    assert predict(one.replace(base_commit=""), elsewhere) == ((), "")
     monkeypatch.setattr(changes, "read_git_snapshot", lambda *_, **__: changes.GitSnapshot(0, ("took too long",)))
     assert predict(one) == ((), "took too long")
 
@@ -45,30 +45,30 @@ def test_forecast_finds_an_overlap_between_a_file_and_a_folder_of_the_same_name(
 
 def test_follower_is_ordered_after_its_predecessor_and_gets_its_target(repo):
     base = repo.planned()
-    follower = repo.planned("b")._replace(own_base="wt/a", target="wt/a")
+    follower = repo.planned("b").replace(own_base="wt/a", target="wt/a")
 
     def list_order(*tasks):
         return [(position, plan.target) for position, plan in order.order_plans(tasks).items()]
 
     assert list_order(follower, base) == [(1, "main"), (0, "main")]
-    assert list_order(follower._replace(target="next"), base) == [(1, "main"), (0, "next")]
-    assert len(list_order(follower, base._replace(own_base="wt/b"))) == 2
-    assert order.is_left_behind(follower._replace(target="wt/c"), [base])
-    assert not order.is_left_behind(follower._replace(target="next"), [base])
+    assert list_order(follower.replace(target="next"), base) == [(1, "main"), (0, "next")]
+    assert len(list_order(follower, base.replace(own_base="wt/b"))) == 2
+    assert order.is_left_behind(follower.replace(target="wt/c"), [base])
+    assert not order.is_left_behind(follower.replace(target="next"), [base])
 
 
 def test_lone_follower_is_left_behind_only_if_it_has_work_for_the_worktree_of_a_task(repo):
-    follower = repo.planned("b")._replace(target="wt/a", target_folder=str(repo.a))
+    follower = repo.planned("b").replace(target="wt/a", target_folder=str(repo.a))
     tasks = [str(repo.a), str(repo.main)]
     assert order.is_left_behind(follower, [follower], tasks)
     assert not order.is_left_behind(follower, [follower], [str(repo.b)])
-    idle = follower._replace(commits=follower.commits._replace(own=()))
+    idle = follower.replace(commits=follower.commits.replace(own=()))
     assert not order.is_left_behind(idle, [idle], tasks)
     assert not order.is_left_behind(repo.planned(), [repo.planned()], tasks)  # a task works in the main checkout
 
 
 def test_any_worktree_may_be_a_tasks_while_the_tasks_are_unknown(repo):
-    follower = repo.planned("b")._replace(target="wt/a", target_folder=str(repo.a))
+    follower = repo.planned("b").replace(target="wt/a", target_folder=str(repo.a))
     assert order.is_left_behind(follower, [follower], None)
     assert not order.is_left_behind(repo.planned(), [repo.planned()], None)
 
@@ -80,9 +80,9 @@ def test_forecast_says_that_a_task_will_not_land_or_cannot_be_tried(repo):
     tasks = {
         "first": first,
         "conflicting": second,
-        "follower": first._replace(own_base="wt/b"),
-        "unreadable": first._replace(own_base="", checkout=str(repo.root / "gone")),
-        "blocked": first._replace(target_blocker="Busy"),
+        "follower": first.replace(own_base="wt/b"),
+        "unreadable": first.replace(own_base="", checkout=str(repo.root / "gone")),
+        "blocked": first.replace(target_blocker="Busy"),
     }
     _, conflicting, follower, unreadable, blocked = forecast(tasks).values()
     assert (conflicting[:2], follower.follows, blocked.problem) == ((("a",), ("first",)), "conflicting", "Busy")

@@ -20,7 +20,7 @@ from tests.merges.prepared import raising, with_commits
 pytestmark = pytest.mark.guard
 
 MERGE, SQUASH, REBASE = (MergeOptions(method) for method in ("merge", "squash", "rebase"))
-COMMIT = MERGE._replace(commit_message="Rest")
+COMMIT = MERGE.replace(commit_message="Rest")
 CONFLICTING = dry_run.TrialMergeResult("", ("one",))
 
 
@@ -30,55 +30,55 @@ def plan(repo):
 
 
 def with_hooks(plan, *names):
-    return plan._replace(hooks=tuple(GitHook(name, name) for name in names))
+    return plan.replace(hooks=tuple(GitHook(name, name) for name in names))
 
 
 def test_problem_in_the_plan_is_named_as_a_blocker(plan):
-    loose = plan._replace(uncommitted_files=("loose",))
-    conflicting = plan._replace(result=CONFLICTING)
-    in_place = loose._replace(source=plan.repo.main)
+    loose = plan.replace(uncommitted_files=("loose",))
+    conflicting = plan.replace(result=CONFLICTING)
+    in_place = loose.replace(source=plan.repo.main)
     rerere = {"rerere.enabled": "true"}
     for shown, options, words in (
         (plan, MergeOptions("pr"), "not a local merge"),
-        (loose._replace(working_agent="api"), COMMIT, "api has not finished its turn"),
+        (loose.replace(working_agent="api"), COMMIT, "api has not finished its turn"),
         (in_place, MERGE, "The files are not committed"),
-        (in_place._replace(uncommitted_files=()), COMMIT, "No file is chosen"),
+        (in_place.replace(uncommitted_files=()), COMMIT, "No file is chosen"),
         (with_commits(plan, reverted=1), MERGE, "main has reverted 1 commit"),
         (with_commits(loose, own=()), MERGE, "nothing to merge until"),
         (conflicting, MERGE, "conflicts with main in one"),
-        (with_commits(conflicting._replace(config=rerere), has_borrowed=True), MERGE, "conflicts"),
-        (plan._replace(config=rerere, result=CONFLICTING._replace(differs_from_git=True)), MERGE, "conflicts"),
-        (plan._replace(defects=MergeResultDefects(("one",))), MERGE, "conflict markers"),
-        (plan._replace(defects=MergeResultDefects((), ("lib",))), MERGE, "submodule lib at a commit that is neither"),
+        (with_commits(conflicting.replace(config=rerere), has_borrowed=True), MERGE, "conflicts"),
+        (plan.replace(config=rerere, result=CONFLICTING.replace(differs_from_git=True)), MERGE, "conflicts"),
+        (plan.replace(defects=MergeResultDefects(("one",))), MERGE, "conflict markers"),
+        (plan.replace(defects=MergeResultDefects((), ("lib",))), MERGE, "submodule lib at a commit that is neither"),
         (with_commits(plan, needs_pull=True), SQUASH, "Pull main first"),
-        (with_commits(plan._replace(config={"merge.ff": "only"}), behind=1), MERGE, "allows no merge commit"),
-        (with_commits(plan._replace(config={"branch.main.mergeoptions": "--ff-only"}), behind=1), MERGE, "allows no"),
-        (plan._replace(target_blocker="Busy"), MERGE, "Busy"),
+        (with_commits(plan.replace(config={"merge.ff": "only"}), behind=1), MERGE, "allows no merge commit"),
+        (with_commits(plan.replace(config={"branch.main.mergeoptions": "--ff-only"}), behind=1), MERGE, "allows no"),
+        (plan.replace(target_blocker="Busy"), MERGE, "Busy"),
     ):
         assert words in wording.describe_merge_blocker(shown, options), words
-    assert wording.describe_merge_blocker(loose._replace(result=CONFLICTING), COMMIT) == ""  # it may be the fix
+    assert wording.describe_merge_blocker(loose.replace(result=CONFLICTING), COMMIT) == ""  # it may be the fix
 
 
 def test_plan_facts_say_what_the_merge_runs_skips_or_removes(repo, plan):
-    removing = repo.planned(setup="install", check="test", teardown="down")._replace(keep_reason="")
-    loose = removing._replace(uncommitted_files=("loose",))
-    keep = MERGE._replace(clean=False)
+    removing = repo.planned(setup="install", check="test", teardown="down").replace(keep_reason="")
+    loose = removing.replace(uncommitted_files=("loose",))
+    keep = MERGE.replace(clean=False)
     for shown, options, label, words in (
         (removing, MERGE, "Removes", "wt/a"),
         (removing, keep, "Keeps", "wt/a"),
         (plan, MERGE, "Keeps", "wt/a"),
-        (loose, COMMIT._replace(commit_message=""), "Removes", "wt/a"),
-        (removing._replace(consent=RemovalConsent((".env",))), MERGE, "Deletes", ".env"),
+        (loose, COMMIT.replace(commit_message=""), "Removes", "wt/a"),
+        (removing.replace(consent=RemovalConsent((".env",))), MERGE, "Deletes", ".env"),
         (removing, keep, "Set-up", "install"),
         (removing, keep, "Teardown", "down"),
         (with_commits(removing, own=()), MERGE, "Teardown", "down"),
         (plan, MERGE, "Check", "not tested"),
         (loose, MERGE, "Left out", "loose"),
         (loose, COMMIT, "First", "loose"),
-        (plan._replace(result=CONFLICTING._replace(conflicts=("code",))), MERGE, "Conflicts", "code"),
+        (plan.replace(result=CONFLICTING.replace(conflicts=("code",))), MERGE, "Conflicts", "code"),
         (with_commits(plan, snapshots=(("1", "wt/b"),)), MERGE, "Stacked", "It is squashed"),
         (with_hooks(plan, "pre-commit"), MERGE, "Hooks", "pre-commit"),
-        (with_hooks(plan, "post-merge")._replace(target_folder=""), MERGE, "Skips", "post-merge"),
+        (with_hooks(plan, "post-merge").replace(target_folder=""), MERGE, "Skips", "post-merge"),
     ):
         assert words in dict(wording.list_merge_plan_details(shown, options)).get(label, ""), label
     with_merges = with_commits(plan, has_borrowed=True, own=(OwnCommit("1", "Merge", is_merge=True),))
@@ -86,17 +86,17 @@ def test_plan_facts_say_what_the_merge_runs_skips_or_removes(repo, plan):
 
 
 def test_only_the_tip_of_the_main_checkout_is_committed_in_place_on_its_own_target(plan):
-    in_place = plan._replace(source=plan.repo.main, uncommitted_files=("chosen",), unchosen_files=("mine",))
+    in_place = plan.replace(source=plan.repo.main, uncommitted_files=("chosen",), unchosen_files=("mine",))
     assert (in_place.is_in_place, in_place.files_left_out) == (True, ("mine",))
     for facts in ({"branch": "topic"}, {"path": plan.source.path}, {"head": plan.source.head}):
-        other = in_place._replace(source=in_place.source._replace(**facts))
+        other = in_place.replace(source=in_place.source.replace(**facts))
         assert (other.is_in_place, other.files_left_out) == (False, ("chosen", "mine"))
     assert planning.list_target_branches(plan) == ["main", "wt/b"]
 
 
 def test_prompts_quote_untrusted_names_and_output_and_make_them_inert(plan):
     name = "x\x1b[2J"
-    odd = with_commits(plan._replace(target="a;b", result=CONFLICTING, uncommitted_files=(name,)), behind=1)
+    odd = with_commits(plan.replace(target="a;b", result=CONFLICTING, uncommitted_files=(name,)), behind=1)
     on_dropped_work = with_commits(odd, behind=0, earlier_tips=("1",), boundary="1")
     dropped = prompts.build_resolve_conflicts_prompt(on_dropped_work, [name], "merge")
     assert "git rebase --onto 'a;b' 1" in dropped
@@ -116,7 +116,7 @@ def test_message_leaves_out_commits_that_do_not_belong_to_the_branch(repo, plan)
     own = (OwnCommit(other, "Snapshot", is_merge=False), OwnCommit(earlier, "Mine", is_merge=False))
     assert messages.default_squash_message(with_commits(plan, own=own, snapshots=((other, "wt/b"),)), SQUASH) == "Mine"
     hooked = with_hooks(with_commits(plan, own=own), "commit-msg")
-    assert messages.default_squash_message(hooked, SQUASH._replace(subject="The task")).startswith("Snapshot")
+    assert messages.default_squash_message(hooked, SQUASH.replace(subject="The task")).startswith("Snapshot")
 
 
 def test_plan_is_refused_if_there_is_nothing_valid_to_merge(repo):
@@ -140,10 +140,10 @@ def test_plan_is_refused_if_there_is_nothing_valid_to_merge(repo):
 @pytest.fixture
 def known_commits(repo, plan, monkeypatch):
     """Skip the costly part of planning, for tests about the rest."""
-    by_folder = {str(repo.main): plan._replace(source=plan.repo.main), str(repo.a): plan}
+    by_folder = {str(repo.main): plan.replace(source=plan.repo.main), str(repo.a): plan}
     monkeypatch.setattr(planning, "plan_merge_of_committed_work", lambda work_tree, *_, **__: by_folder[work_tree.top])
     monkeypatch.setattr(
-        planning, "_find_source_checkout", lambda folder, _: (plan.work_tree._replace(top=folder), "main")
+        planning, "_find_source_checkout", lambda folder, _: (plan.work_tree.replace(top=folder), "main")
     )
 
 
@@ -171,7 +171,7 @@ def test_plan_notes_that_the_agent_is_working_or_has_an_open_pull_request(repo, 
     repo.write(repo.a, {"loose": ""})
     plan = repo.plan(repo.a)
     assert (plan.open_pull_request, plan.working_agent) == ("#7 is open", "api")
-    plan = plan._replace(keep_reason="1 file is not committed", keep_reason_if_committed="")
+    plan = plan.replace(keep_reason="1 file is not committed", keep_reason_if_committed="")
     assert [wording.will_remove_worktree(plan, options) for options in (MERGE, COMMIT)] == [False, True]
 
 

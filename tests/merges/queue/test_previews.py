@@ -41,12 +41,12 @@ async def test_preview_plans_no_local_folder_for_an_unknown_or_remote_agent(engi
 
 async def test_preview_names_the_doubts_left_by_a_check_or_review(engine, monkeypatch):
     passed = WorkCheck(CheckState.PASSED)
-    engine.core.fleet = engine.core.fleet._replace(reviews={"/src/a": SimpleNamespace(open_findings=2)})
+    engine.core.fleet = engine.core.fleet.replace(reviews={"/src/a": SimpleNamespace(open_findings=2)})
     for check, words in (
         (WorkCheck(CheckState.FAILED), "Its last check failed. "),
-        (passed._replace(turn_end=TurnEnd(has_question=True)), "It asks a question. "),
-        (passed._replace(changed_tests=("test_a",)), "It passed with changed tests. Changed test_a. "),
-        (passed._replace(doubts=passed.doubts._replace(lost_tests=("test_b",))), "Tests lost in test_b. "),
+        (passed.replace(turn_end=TurnEnd(has_question=True)), "It asks a question. "),
+        (passed.replace(changed_tests=("test_a",)), "It passed with changed tests. Changed test_a. "),
+        (passed.replace(doubts=passed.doubts.replace(lost_tests=("test_b",))), "Tests lost in test_b. "),
         (passed, ""),
     ):
         monkeypatch.setattr(merge_warnings, "get_current_check", lambda *_, check=check: check)
@@ -87,7 +87,7 @@ def preview_plans(repo, monkeypatch, planned, **request):
 
     def plan_merge(_, folder, *__, consent, **___):
         plan = by_folder[folder]
-        return raising(plan)() if isinstance(plan, Exception) else plan._replace(consent=consent)
+        return raising(plan)() if isinstance(plan, Exception) else plan.replace(consent=consent)
 
     folders = dict(zip(planned, map(str, (repo.a, repo.b, repo.main, repo.root)), strict=False))
     by_folder = {folders[name]: plan for name, plan in planned.items()}
@@ -106,7 +106,7 @@ def test_previews_give_a_reason_for_each_agent_that_cannot_be_merged(repo, monke
         "remote": "That agent has no folder on this machine",
     }  # fmt: skip
     monkeypatch.setattr(planning, "list_target_branches", raising(RefusedError("Git failed")))
-    found = preview_plans(repo, monkeypatch, {"a": plan, "follower": repo.planned("b")._replace(target="wt/c")})
+    found = preview_plans(repo, monkeypatch, {"a": plan, "follower": repo.planned("b").replace(target="wt/c")})
     assert [item.error for item in found.values()] == ["Git failed", "It follows wt/c, which is not in this landing"]
 
 
@@ -116,13 +116,13 @@ def test_uncommitted_and_ignored_files_are_part_of_what_a_preview_confirms(repo,
     plan = repo.planned()
     loose = {"uncommitted_files": ("a",), "uncommitted_fingerprint": "1"}
     found = preview_plans(
-        repo, monkeypatch, {"a": plan, "b": None, "main": plan._replace(source=plan.repo.main, **loose)}
+        repo, monkeypatch, {"a": plan, "b": None, "main": plan.replace(source=plan.repo.main, **loose)}
     )
     assert (found["a"].ignored_files, found["a"].shown.ignored) == (("notes.o",), ())
     assert (found["main"].shown.files, found["main"].shown.uncommitted) == (("a",), "1")
     assert found["main"].forecast_if_committed != found["main"].forecast
     idle = AgentOrShellInFolder("api", str(repo.a), row="r")
-    plan = plan._replace(keep_reason="", rows=(idle,), defects=MergeResultDefects(("a",)))
+    plan = plan.replace(keep_reason="", rows=(idle,), defects=MergeResultDefects(("a",)))
     (item,) = preview_plans(repo, monkeypatch, {"a": plan}, delete_ignored=True).values()
     variant = item.descriptions[0]
     assert (item.shown.ignored, variant.has_conflicts, variant.digest.ends) == (("notes.o",), True, "api")

@@ -38,7 +38,7 @@ def landed(monkeypatch):
 @pytest.fixture
 def current(repo, monkeypatch):
     """Stands in for planning: `current.plan` is what a new plan of `a` would be."""
-    current = SimpleNamespace(plan=repo.planned()._replace(keep_reason="", keep_reason_if_committed=""))
+    current = SimpleNamespace(plan=repo.planned().replace(keep_reason="", keep_reason_if_committed=""))
 
     def plan_merge(_home, _folder, _occupants, into, *, consent, chosen, **_):
         current.asked = into, consent.ignored, chosen
@@ -67,7 +67,7 @@ def record(repo, merge_id="job", new=""):
 def add_loose_file(repo, current):
     repo.write(repo.a, {"loose": "shown\n"})
     fingerprint = uncommitted.fingerprint_files(str(repo.a), ["loose"])
-    current.plan = current.plan._replace(uncommitted_files=("loose",), uncommitted_fingerprint=fingerprint)
+    current.plan = current.plan.replace(uncommitted_files=("loose",), uncommitted_fingerprint=fingerprint)
     return fingerprint
 
 
@@ -89,7 +89,7 @@ def test_only_the_job_whose_plan_is_no_longer_the_confirmed_one_is_refused(repo,
 @pytest.mark.parametrize("removal_shown", [False, True])
 def test_job_ends_and_removes_only_what_was_shown(repo, current, landed, removal_shown):
     rows = tuple(AgentOrShellInFolder(name, str(repo.a), row=name) for name in ("shown", "new"))
-    current.plan = current.plan._replace(rows=rows)
+    current.plan = current.plan.replace(rows=rows)
     run(repo, build_job(repo, {"removal_shown": removal_shown}, rows=("shown",), ignored=(".env",), files=("one",)))
     assert current.asked == ("main", (".env",), ("one",))
     ((plan, *_),) = landed
@@ -104,7 +104,7 @@ def test_retry_continues_from_the_commit_that_the_first_attempt_made(repo, curre
 
     def retry(tree):
         repo.git("update-ref", "refs/heads/wt/a", head := repo.create_commit(tree, repo.head()))
-        current.plan = current.plan._replace(source=current.plan.source._replace(head=head))
+        current.plan = current.plan.replace(source=current.plan.source.replace(head=head))
         return run(repo, job)
 
     assert "has changed since you looked" in retry(repo.base).message
@@ -114,7 +114,7 @@ def test_retry_continues_from_the_commit_that_the_first_attempt_made(repo, curre
     repo.git("add", "loose", at=repo.a)
     run(repo, job)
     assert repo.git("show", ":loose", at=repo.a) == "staged since"
-    in_place = job._replace(request=replace(job.request, shown=replace(job.request.shown, target="wt/a")))
+    in_place = job.replace(request=replace(job.request, shown=replace(job.request.shown, target="wt/a")))
     assert run(repo, in_place).message == "Committed the files to wt/a"
 
 
@@ -152,7 +152,7 @@ def test_retry_of_only_the_cleanup_keeps_a_changed_worktree(repo, current, monke
     monkeypatch.setattr(execution.steps, "clean_up_landed_merge", lambda *_: "Removed")
     assert retry().endswith("wt/a has changed since")
     plan = with_commits(current.plan, own=())
-    current.plan = plan._replace(source=plan.source._replace(head=repo.base))
+    current.plan = plan.replace(source=plan.source.replace(head=repo.base))
     assert retry().endswith("wt/a has changed since")
     monkeypatch.setattr(planning, "plan_merge", raising(RefusedError("Its head is detached")))
     assert retry().endswith("Its folder stays: Its head is detached")

@@ -33,7 +33,7 @@ def build_request(name, **facts):
 
 def build_job(name, state=WAITING, job=None, **facts):
     progress = MergeQueueEntry(name, f"row:{name}", name, f"wt/{name}", "main", "/src/shop", "batch", state)
-    return MergeJob(progress._replace(**facts), build_request(name), "you", NOW)._replace(**job or {})
+    return MergeJob(progress.replace(**facts), build_request(name), "you", NOW).replace(**job or {})
 
 
 class QueueWithoutWorker:

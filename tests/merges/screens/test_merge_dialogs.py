@@ -65,7 +65,7 @@ async def open_plan(item):
 
 def show_merge(scene, state):
     merge = MergeQueueEntry("job", AGENT, "", "", "", batch=scene.commands_of_type(QueueMerges)[-1].batch, state=state)
-    scene.show(scene.fleet._replace(merges={"job": merge._replace(text="Its text")}))
+    scene.show(scene.fleet.replace(merges={"job": merge.replace(text="Its text")}))
 
 
 async def test_plan_dialog_queues_exactly_what_the_user_chose_and_confirmed_once():
@@ -137,7 +137,7 @@ async def test_plan_dialog_queues_nothing_if_the_plan_cannot_run_as_shown(monkey
         await settle(one)
         assert "make test" in one.widget_text("#merge-facts")
         stance = next(role for role in EngineRole if role is not EngineRole.HOST)
-        scene.show(scene.fleet._replace(role=stance, read_only_reason="Read-only"))
+        scene.show(scene.fleet.replace(role=stance, read_only_reason="Read-only"))
         assert dialog.explain_why_action_unavailable("confirm") == "Read-only"
 
         switched = []
@@ -162,8 +162,8 @@ async def test_plan_dialog_queues_nothing_if_the_plan_cannot_run_as_shown(monkey
 
 async def test_queue_dialog_keys_act_on_the_selected_merge_even_as_the_queue_moves_on():
     def update(**merges):
-        changed = {name: scene.fleet.merges[name]._replace(**facts) for name, facts in merges.items()}
-        scene.show(scene.fleet._replace(merges={**scene.fleet.merges, **changed}))
+        changed = {name: scene.fleet.merges[name].replace(**facts) for name, facts in merges.items()}
+        scene.show(scene.fleet.replace(merges={**scene.fleet.merges, **changed}))
         dialog.refresh_from_agent_snapshot()
 
     scene = MergeScene()
@@ -306,11 +306,11 @@ async def test_queue_offers_undo_only_for_the_last_landing_and_never_for_a_commi
     merges = (landed("files", 0, "a", "main"), landed("old", 1, "b"), landed("tax", 2, "c"), landed("vat", 3, "c"))
     scene = MergeScene()
     scene.viewers.clear()
-    scene.show(scene.fleet._replace(merges={merge.id: merge for merge in merges}))
+    scene.show(scene.fleet.replace(merges={merge.id: merge for merge in merges}))
     async with open_scene(scene, (80, 24)) as one:
         await one.app.push_screen(dialog := MergeQueueDialog(one.app.machine_state))
         assert [merge.id for merge in merges if offers_undo(merge.id)] == ["tax", "vat"]
-        scene.show(scene.fleet._replace(merges={"files": merges[0]}))
+        scene.show(scene.fleet.replace(merges={"files": merges[0]}))
         dialog.refresh_from_agent_snapshot()
         assert not offers_undo("files")
         assert "git revert" in dialog.explain_why_action_unavailable("undo")

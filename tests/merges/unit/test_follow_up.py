@@ -31,13 +31,13 @@ pytestmark = pytest.mark.guard
 
 def queued(name, state=MergeState.FAILED, **facts):
     merge = MergeQueueEntry(name, f"row:{name}", name, f"wt/{name}", "main", "/src/shop", "batch", state, "Failed")
-    return merge._replace(**{"has_fix_prompt": True, **facts})
+    return merge.replace(**{"has_fix_prompt": True, **facts})
 
 
 def open_window(*merges, peers=()):
     scene = Scene(dict.fromkeys("abcde", "+ Done"))
     scene.make_peers(*peers)
-    scene.show(scene.fleet._replace(merges={merge.id: merge for merge in merges}))
+    scene.show(scene.fleet.replace(merges={merge.id: merge for merge in merges}))
     return scene, DashboardState(scene).local
 
 
@@ -56,7 +56,7 @@ def test_list_shows_a_failed_merge_until_the_agent_has_more_to_say():
     assert summaries == ["Failed", "", "", ""]
     status = progress_text.format_merge_queue_status(scene.fleet, NOW + 3600, window.find_agent_list_entry)
     assert (status.succeeded, "2 not merged" in status.message) == (False, True)
-    cancelled = scene.fleet._replace(merges={"a": queued("a", MergeState.CANCELLED, since=NOW)})
+    cancelled = scene.fleet.replace(merges={"a": queued("a", MergeState.CANCELLED, since=NOW)})
     assert progress_text.format_merge_queue_status(cancelled, NOW, window.find_agent_list_entry) is None
 
 
@@ -72,7 +72,7 @@ def test_list_shows_a_failed_merge_until_the_agent_has_more_to_say():
 )
 def test_failure_leaves_the_status_line_once_it_is_dealt_with(phase, is_tasks_fault, is_shown):
     scene, window = open_window(queued("a", since=NOW, has_fix_prompt=is_tasks_fault))
-    line = phase and window.find_agent_list_entry("row:a")._replace(task_status=SimpleNamespace(phase=phase))
+    line = phase and window.find_agent_list_entry("row:a").replace(task_status=SimpleNamespace(phase=phase))
     assert (progress_text.format_merge_queue_status(scene.fleet, NOW, lambda _: line) is not None) == is_shown
 
 

@@ -66,7 +66,7 @@ def test_summary_of_a_conflict_names_the_file_and_the_other_task():
     entry = LandingForecast(changelogs=("CHANGELOG.md",))
     forecasts = {
         "a": entry,
-        "b": entry._replace(merged_changelogs=entry.changelogs),
+        "b": entry.replace(merged_changelogs=entry.changelogs),
         "c": LandingForecast(("shop/tax.py",), ("a",)),
     }
     assert summarize_landing(

@@ -19,7 +19,7 @@ REQUEST = PendingAgentRequest("id", "s", "hook", 0.0, "permission", "Run?", ("Al
 
 
 def test_push_text_and_buttons_have_no_control_characters_from_the_request():
-    request = REQUEST._replace(kind="question", lines=("a\x1bb",), options=("c\rd",))
+    request = REQUEST.replace(kind="question", lines=("a\x1bb",), options=("c\rd",))
     assessment = risk.RiskAssessment(risk.PhoneApprovalLevel.CONFIRM)
     body, labels = buttons.build_push_content(request, assessment, buttons.PushTitleAndReplyTopic("api", TARGET))
     assert all(line.isprintable() for line in (*body.split("\n"), labels[1]))
@@ -27,7 +27,7 @@ def test_push_text_and_buttons_have_no_control_characters_from_the_request():
 
 def test_buttons_hold_no_credentials_unless_the_login_is_shared():
     assert CONSENT.build_ntfy_topic_for_push_buttons(TARGET) == ("https://ntfy.invalid/answers", "")
-    shared = CONSENT._replace(share_login=True).build_ntfy_topic_for_push_buttons(TARGET)
+    shared = CONSENT.replace(share_login=True).build_ntfy_topic_for_push_buttons(TARGET)
     assert shared == ("https://me:word@ntfy.invalid/answers?auth=abc", "token")
 
 
@@ -36,7 +36,7 @@ def test_consent_no_longer_counts_after_the_topic_changes(tmp_path):
     environ = {"XDG_STATE_HOME": str(tmp_path)}
     home.replace_file(switch.get_phone_answer_settings_path(environ), json.dumps(CONSENT._asdict()).encode())
     assert switch.read_phone_answer_settings(home, environ, TARGET) == CONSENT
-    assert switch.read_phone_answer_settings(home, environ, TARGET._replace(url="https://ntfy.invalid/new")) is None
+    assert switch.read_phone_answer_settings(home, environ, TARGET.replace(url="https://ntfy.invalid/new")) is None
 
 
 def test_accepted_tap_uses_up_every_button_for_that_request():

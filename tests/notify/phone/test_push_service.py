@@ -35,7 +35,7 @@ pytestmark = pytest.mark.guard
 TARGET = settings.PushTarget("https://ntfy.invalid/topic", "")
 CONSENT = switch.PhoneAnswerSettings(switch.hash_secret(TARGET.url), "sot-answers-x", "trial")
 QUESTION = PendingAgentRequest("q", "s1", "hook", NOW - 9, "question", "Which?", ("Which?",), ("Red", "Blue"))
-PERMISSION = QUESTION._replace(kind="permission", options=("Yes", "No"))
+PERMISSION = QUESTION.replace(kind="permission", options=("Yes", "No"))
 PUSH = engine_pushes.QueuedPush("key", engine_pushes.NEED, "api", "It asks", NOW)
 
 
@@ -133,7 +133,7 @@ def phone(core, monkeypatch):
 
 
 async def test_pushed_request_is_not_repeated_after_a_restart_and_its_button_answers_once(phone):
-    await phone.start(QUESTION._replace(asker="a\r\nActions: b"))
+    await phone.start(QUESTION.replace(asker="a\r\nActions: b"))
     await phone.start()
     assert [notice.title.isprintable() for notice, _ in phone.pushes] == [True]
     phone.removes = False
@@ -184,7 +184,7 @@ async def test_outdated_button_answers_nothing(phone, core, since):
     elif since == "expired":
         await core.advance(offers.BUTTON_TTL_SECS + 1)
     else:
-        await phone.start(consent=CONSENT._replace(trial="new"))
+        await phone.start(consent=CONSENT.replace(trial="new"))
     await phone.tap("Blue")
     assert not phone.answers
 
@@ -204,8 +204,8 @@ async def test_permission_not_known_to_be_harmless_needs_a_second_tap(phone):
 async def test_yes_allows_nothing_if_the_file_has_become_a_link_out_of_the_project(phone, core, tmp_path):
     file = tmp_path / "shop/notes"
     file.parent.mkdir()
-    request = PERMISSION._replace(action="read", paths=(str(file),))
-    show_session(core, SESSION._replace(folder=str(file.parent)), requests={"q": request})
+    request = PERMISSION.replace(action="read", paths=(str(file),))
+    show_session(core, SESSION.replace(folder=str(file.parent)), requests={"q": request})
     await phone.start()
     file.symlink_to(tmp_path / "keys")
     await phone.tap("Yes")
@@ -238,7 +238,7 @@ async def test_dialog_is_not_pushed_while_pushes_are_held(phone, core, hold):
 
 @pytest.mark.parametrize(("age", "count"), [(60, 1), (engine_pushes.MAX_AGE_SECS, 0)])
 async def test_mailed_question_of_a_departed_agent_is_pushed_only_if_recent(phone, core, age, count):
-    question = QUESTION._replace(session="gone-box", channel="mail", since=NOW - age)
+    question = QUESTION.replace(session="gone-box", channel="mail", since=NOW - age)
     core.update_fleet(mail={"operator-box": InboxSummary(questions=(question,))})
     await phone.start()
     assert len(phone.pushes) == count
@@ -274,7 +274,7 @@ async def test_push_finishes_and_is_not_repeated_if_the_service_stops_meanwhile(
 
 
 async def test_hook_push_is_not_dropped_if_buttons_cannot_replace_it(phone, monkeypatch):
-    event = PERMISSION_REQUEST._replace(session_id="s1")
+    event = PERMISSION_REQUEST.replace(session_id="s1")
     is_replaced = phone.pusher._is_event_answerable_by_phone
     await phone.start(QUESTION)
     assert (is_replaced(event), is_replaced(PERMISSION_REQUEST)) == (True, False)
@@ -381,7 +381,7 @@ async def test_failed_digest_backs_off_and_an_unreadable_queue_is_reported(phone
 
 
 async def test_command_and_button_codes_of_a_sent_push_are_not_stored(phone, tmp_path):
-    await phone.start(QUESTION._replace(lines=("Run deploy-now?",)))
+    await phone.start(QUESTION.replace(lines=("Run deploy-now?",)))
     stored = read_all_files(tmp_path / "state")
     assert all(secret not in stored for secret in ("deploy-now", *(button["body"] for button in phone.pushes[0][1])))
 
@@ -391,7 +391,7 @@ def read_all_files(folder):
 
 
 async def test_trial_button_answers_nothing_and_says_that_it_works(phone, core):
-    await phone.start(consent=CONSENT._replace(trial=switch.hash_secret("code")))
+    await phone.start(consent=CONSENT.replace(trial=switch.hash_secret("code")))
     phone.on_message("tap", "code")
     await core.advance()
     assert (phone.answers, phone.bodies) == ([], [phone_service.TEST_TAP_MESSAGE])
@@ -419,7 +419,7 @@ async def test_decision_dated_in_the_future_is_logged_with_the_current_time(core
     core.log_event = lambda *line: times.append(line[-1])
     services._first_scan_done.set()
     await core.start(services.log_push_decisions(lambda: None))
-    home = core.home._replace(clock=JumpingClock(NOW + 600))
+    home = core.home.replace(clock=JumpingClock(NOW + 600))
     entry = decision_log.DecisionLogEntry("send", "")
     decision_log.append_decision_log_entry(home, settings.notify_state_dir(core.environ), PERMISSION_REQUEST, entry)
     await core.advance(notifications.DECISIONS_SECS)

@@ -61,7 +61,7 @@ def test_command_with_an_uncertain_effect_is_not_harmless(project, monkeypatch, 
 )
 def test_one_tap_is_not_enough_for_a_request_with_an_uncertain_location_or_text(project, monkeypatch, fields, level):
     monkeypatch.chdir(project.root)
-    assert risk.assess_risk(REQUEST._replace(folder=project.root)._replace(**fields), project).approval.name == level
+    assert risk.assess_risk(REQUEST.replace(folder=project.root).replace(**fields), project).approval.name == level
 
 
 def test_nothing_is_inside_a_project_whose_root_is_unknown(project, monkeypatch):

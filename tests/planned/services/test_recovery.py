@@ -33,7 +33,7 @@ CUT_OFF = {"interrupted_at": NOW - 1000}
 UNREADABLE = {"session": NO_TURN | {"agent": "own", "title": ""}}
 STUCK = make_queue("continue", pause_reason="it was not delivered", stuck_agent_key=AGENT)
 TASK = StoredTask(make_task(), RUNNING, row=ROW, run_started_at=STARTED - 5000)
-SAME_RUN = TASK._replace(run_started_at=STARTED)
+SAME_RUN = TASK.replace(run_started_at=STARTED)
 
 
 async def look(engine, times=2, secs=SETTLE_SECS + 1):
@@ -62,8 +62,8 @@ async def start(engine, stored=TASK, **changes):
         pytest.param(TASK, at_limit(NOW - 3600) | {"queue": make_queue()}, id="reset, with a prompt"),
         pytest.param(TASK, {"queue": make_queue()}, id="a prompt is due"),
         pytest.param(TASK, {"queue": make_queue(sending=True, pause_reason="by you")}, id="a prompt is on its way"),
-        pytest.param(TASK, {"queue": STUCK._replace(prompts=make_queue().prompts)}, id="the user's prompt is stuck"),
-        pytest.param(TASK, {"queue": STUCK._replace(pause_reason="")}, id="stuck behind a draft"),
+        pytest.param(TASK, {"queue": STUCK.replace(prompts=make_queue().prompts)}, id="the user's prompt is stuck"),
+        pytest.param(TASK, {"queue": STUCK.replace(pause_reason="")}, id="stuck behind a draft"),
         pytest.param(TASK, {"queue": STUCK, **UNREADABLE}, id="stuck, and may have arrived"),
         pytest.param(SAME_RUN, {"queue": STUCK}, id="stuck without a reboot"),
         pytest.param(SAME_RUN, {"row": CUT_OFF}, id="cut off without a reboot"),
@@ -85,7 +85,7 @@ async def test_task_whose_agent_needs_no_help_is_kept_and_left_alone(engine, sto
         pytest.param(TASK, {"rows": {}}, id="removed"),
         pytest.param(TASK, {"check": {}}, id="checked"),
         pytest.param(
-            TASK._replace(task=make_task(folder="/src/shop")), {"session": {}, "check": None}, id="finished in place"
+            TASK.replace(task=make_task(folder="/src/shop")), {"session": {}, "check": None}, id="finished in place"
         ),
         pytest.param(SAME_RUN, {}, id="the user pressed Esc"),
         pytest.param(TASK, UNREADABLE, id="its conversation cannot tell"),
@@ -112,7 +112,7 @@ async def test_task_whose_turn_was_lost_gets_one_continue(engine, changes, remov
     await start(engine, **changes)
     await look(engine)
     assert (engine.prompts.sent, engine.prompts.removed) == (["continue"], removed)
-    assert engine.on_disk.tasks == (SAME_RUN._replace(restarts=1),)
+    assert engine.on_disk.tasks == (SAME_RUN.replace(restarts=1),)
 
 
 async def test_task_is_not_sent_twice_if_its_agent_is_killed_just_before_the_continue(engine):

@@ -46,7 +46,7 @@ async def finished(engine, monkeypatch):
     monkeypatch.setattr(resting.leftovers, "end_detached_commands", end_commands)
     engine.show()
     engine.terminals.screen = SCREEN
-    await engine.plan(TASK._replace(variables=(("PATH", "/bin"),)), StoredTask(make_task("b")), removed=[TASK.task.id])
+    await engine.plan(TASK.replace(variables=(("PATH", "/bin"),)), StoredTask(make_task("b")), removed=[TASK.task.id])
     return commands
 
 
@@ -55,7 +55,7 @@ def make_typed_screen(draft):
     terminal = TerminalEmulator(40, 6)
     rule = "─" * 40
     terminal.feed(f"\x1b[?2004h{rule}\r\n❯\u00a0{draft}\x1b7\r\n{rule}\x1b8".encode(), 0)
-    return SCREEN._replace(screen=terminal.snapshot(0), inputs=1, person_s=600)
+    return SCREEN.replace(screen=terminal.snapshot(0), inputs=1, person_s=600)
 
 
 async def rest(engine, rounds=2):
@@ -161,6 +161,6 @@ async def test_agent_is_not_stopped_for_a_command_that_has_ended_since_the_last_
     async def find_it_ended():
         engine.show(check=CHECKING)
 
-    engine.show(report={"parts": (SERVER._replace(port=0, since=0.0),)})
+    engine.show(report={"parts": (SERVER.replace(port=0, since=0.0),)})
     engine.core.provide(resting.create_session_watcher, SimpleNamespace(rescan_and_wait=find_it_ended))
     assert await rest(engine) == []

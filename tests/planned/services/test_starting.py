@@ -259,7 +259,7 @@ async def test_failed_task_is_tried_by_a_new_engine_only_if_it_lacked_variables(
 @pytest.mark.usefixtures("starts")
 async def test_only_the_user_starts_more_once_starts_and_allowed_agents_fill_the_slots(engine):
     places = engine.core.get(Places).count_free_places()
-    engine.core.fleet = engine.core.fleet._replace(allowed_request_ids=tuple(map(str, range(places - 1))))
+    engine.core.fleet = engine.core.fleet.replace(allowed_request_ids=tuple(map(str, range(places - 1))))
     begun = StoredTask(make_task("a", note="starting"), STARTING)
     at_once = make_task("c", when=StartCondition())
     await engine.plan(begun, StoredTask(make_task("b")), StoredTask(at_once))

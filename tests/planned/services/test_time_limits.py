@@ -88,7 +88,7 @@ async def test_turn_at_its_limit_is_marked_and_stopped_and_its_time_restarts(eng
     assert (await limits.poll(20), engine.on_disk.tasks[0].worked_secs) == (STOP, 0)
 
 
-@pytest.mark.parametrize("stored", [TASK._replace(task=make_task()), TASK._replace(stage=STARTING)])
+@pytest.mark.parametrize("stored", [TASK.replace(task=make_task()), TASK.replace(stage=STARTING)])
 async def test_turn_continues_if_its_task_has_no_limit_or_has_not_started(engine, limits, stored):
     engine.show(state=WORKING)
     await engine.plan(stored)
@@ -149,7 +149,7 @@ async def test_stopped_task_is_stopped_once_each_time_it_continues_by_itself(eng
 )
 async def test_stopped_task_may_go_on_only_by_the_users_hand(engine, limits, changes, typed_ago, calls):
     engine.show(**{"state": WORKING, "row": STOPPED} | changes)
-    engine.terminals.screen = SCREEN._replace(person_s=typed_ago)
+    engine.terminals.screen = SCREEN.replace(person_s=typed_ago)
     assert await limits.poll(1) == calls
 
 

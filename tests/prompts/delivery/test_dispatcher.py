@@ -173,7 +173,7 @@ async def test_queue_becomes_drafts_if_another_agent_takes_the_terminal(engine, 
 @pytest.mark.parametrize(("start", "sent", "drafts"), [("999", [], 1), (None, ["old"], 0)], ids=["reused", "unknown"])
 async def test_queue_becomes_drafts_if_its_pid_is_reused(engine, start, sent, drafts):
     machine = FakeMachine()
-    engine.core.home = engine.core.home._replace(procs=machine.start(SESSION.pid))
+    engine.core.home = engine.core.home.replace(procs=machine.start(SESSION.pid))
     engine.route.report(busy=True)
     await engine.prompts.send_prompt(engine.show_outside(SESSION).id, "old", "")
     await sleep(1)

@@ -26,7 +26,7 @@ pytestmark = [pytest.mark.guard, pytest.mark.shorten(hand_over, POLL_SECS=1.0)]
 ROW = RowSnapshot("api", "api", "api", "/", "claude", "ready")
 RUNNING_AGENT = Fleet(rows={"api": ROW})
 OUTSIDE = "session:claude:one"
-WORKING = {OUTSIDE: SESSION._replace(report=SESSION.report._replace(state="working", since=EPOCH))}
+WORKING = {OUTSIDE: SESSION.replace(report=SESSION.report.replace(state="working", since=EPOCH))}
 
 
 def test_daemon_is_needed_if_anything_waits_for_one():
@@ -34,7 +34,7 @@ def test_daemon_is_needed_if_anything_waits_for_one():
         {"is_away": True},
         {"planned_tasks": {"1": PlannedTask("1", "task", "/", "api", "/", "task", "claude")}},
         {"hand_overs": {"api": "codex"}},
-        {"rows": {"api": ROW._replace(phase=ENDED, last_session=SESSION)}},
+        {"rows": {"api": ROW.replace(phase=ENDED, last_session=SESSION)}},
         {"rows": {"api": ROW}},
         {"sessions": WORKING, "queues": {"process:claude:7": PromptQueue((QueuedPrompt("1", "next"),))}},
         {"sessions": WORKING, "checks": {OUTSIDE: WorkCheck()}},

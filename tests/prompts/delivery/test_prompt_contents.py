@@ -27,9 +27,9 @@ CODEX = Session("codex", "thread", channel=BY_SERVER)
         (SESSION, "see @/", "only the file's path"),
         (CODEX, IMAGE, ""),
         (CODEX, f"/review {IMAGE}", "only the file's path"),
-        (CODEX._replace(channel=BY_QUEUE), IMAGE, "only the file's path"),
+        (CODEX.replace(channel=BY_QUEUE), IMAGE, "only the file's path"),
         (CODEX, "see @/no/such.py", "There is no file /no/such.py"),
-        (CODEX._replace(elsewhere=True), IMAGE, "in a container"),
+        (CODEX.replace(elsewhere=True), IMAGE, "in a container"),
     ],
 )
 async def test_prompt_warns_of_a_file_that_the_agent_would_not_get(stopped_engine, session, text, warning):
@@ -40,7 +40,7 @@ async def test_prompt_warns_of_a_file_that_the_agent_would_not_get(stopped_engin
 
 async def test_mention_is_looked_up_in_the_project_if_the_agent_is_in_a_container(stopped_engine, tmp_path):
     (tmp_path / "a.py").touch()
-    stopped_engine.show(root=str(tmp_path), session=SESSION._replace(elsewhere=True, folder="/workspace"))
+    stopped_engine.show(root=str(tmp_path), session=SESSION.replace(elsewhere=True, folder="/workspace"))
     assert (await stopped_engine.run_command(CheckAttachments(PromptTarget(API), "@a.py"))).message == ""
     assert not (await stopped_engine.run_command(CheckAttachments(PromptTarget("row:gone"), "@a.py"))).succeeded
 

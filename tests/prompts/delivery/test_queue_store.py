@@ -77,8 +77,8 @@ async def test_full_queue_refuses_a_prompt(engine, monkeypatch, limit):
     [
         ([BEGUN, make_prompt()], False, ["begun", "new", "next"]),
         ([CONTINUE, make_prompt()], True, ["new", "next"]),
-        ([CONTINUE._replace(attempt="keys")], True, ["continue"]),
-        ([BEGUN._replace(text="new", skips_pause=True)], True, ["begun", "new"]),
+        ([CONTINUE.replace(attempt="keys")], True, ["continue"]),
+        ([BEGUN.replace(text="new", skips_pause=True)], True, ["begun", "new"]),
         ([make_prompt("fix", skips_pause=True)], True, ["new", "fix"]),
         ([make_prompt(id="own", text="new")], True, ["new", "own"]),
     ],
@@ -116,7 +116,7 @@ async def test_prompt_moved_to_the_top_stays_behind_one_that_is_being_sent(engin
 
 @pytest.mark.parametrize(("text", "attach"), [("see @old.py now", False), ("see @new.py", True)])
 async def test_edited_prompt_never_lapses_and_only_a_new_mention_attaches(engine, text, attach):
-    await engine.enqueue(CONTINUE._replace(text="see @old.py"))
+    await engine.enqueue(CONTINUE.replace(text="see @old.py"))
     await engine.store.edit_prompt("continue", text=text)
     assert (engine.queue.prompts[0].continuation, engine.queue.prompts[0].attach) == (None, attach)
 
@@ -151,7 +151,7 @@ async def test_queue_reports_a_failed_hand_over_unless_the_user_holds_it(engine,
     assert (engine.store.queues[API].hold, engine.store.queues[API].pause_reason) == (hold or AGENT_ENDED, reason)
 
 
-@pytest.mark.parametrize(("judged", "is_met"), [(LATER._replace(at=1), True), (LATER, False)])
+@pytest.mark.parametrize(("judged", "is_met"), [(LATER.replace(at=1), True), (LATER, False)])
 async def test_waiting_prompt_is_not_released_until_its_own_condition_is_met(engine, judged, is_met):
     await engine.enqueue(make_prompt(when=LATER))
     await engine.store.record_verdict("next", judged, ConditionVerdict(is_met))

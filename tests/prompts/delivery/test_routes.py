@@ -158,7 +158,7 @@ async def test_plugin_takes_a_prompt_that_enter_would_not_submit(
     monkeypatch.setattr(keyboard, "explain_why_prompt_must_wait", AsyncMock(return_value=""))
     (tmp_path / "keybindings.json").write_text(json.dumps({"bindings": [{"context": context, "bindings": bindings}]}))
     await plugin.report()
-    engine.show(session=SESSION._replace(account=str(tmp_path)))
+    engine.show(session=SESSION.replace(account=str(tmp_path)))
     chosen = engine.router.choose_route(engine.agent, make_prompt(text, attach=True))
     await chosen.check_readiness()
     assert chosen.route_id == expected
@@ -169,11 +169,11 @@ async def test_plugin_takes_a_prompt_that_enter_would_not_submit(
     [
         (CODEX, make_prompt(), True, "server:thread"),
         (CODEX, make_prompt("/model"), True, "keys"),
-        (CODEX._replace(channel=BY_QUEUE), make_prompt(), True, "keys"),
-        (CODEX._replace(maybe_left=True), make_prompt(), True, "keys"),
-        (CODEX._replace(maybe_left=True), make_prompt(), False, "none"),
-        (CODEX._replace(folder="/src/other"), make_prompt(first_task=True), True, "none"),
-        (CODEX._replace(folder="/src/other"), make_prompt(), True, "server:thread"),
+        (CODEX.replace(channel=BY_QUEUE), make_prompt(), True, "keys"),
+        (CODEX.replace(maybe_left=True), make_prompt(), True, "keys"),
+        (CODEX.replace(maybe_left=True), make_prompt(), False, "none"),
+        (CODEX.replace(folder="/src/other"), make_prompt(first_task=True), True, "none"),
+        (CODEX.replace(folder="/src/other"), make_prompt(), True, "server:thread"),
     ],
 )
 async def test_server_that_may_reach_another_conversation_is_not_used(engine, session, prompt, in_terminal, expected):
@@ -229,7 +229,7 @@ def write_log(folder, text):
     record = {"type": "user", "timestamp": format_timestamp(EPOCH + 1)}
     if text is not None:
         path.write_text(json.dumps(record | {"message": {"content": text}}) + "\n" if text else "")
-    return SESSION._replace(transcript=str(path), report=StatusReport(IDLE, source=FILE, since=EPOCH - 60))
+    return SESSION.replace(transcript=str(path), report=StatusReport(IDLE, source=FILE, since=EPOCH - 60))
 
 
 @pytest.mark.parametrize(
@@ -432,7 +432,7 @@ async def test_prompt_is_kept_if_the_codex_queue_fails_or_would_ignore_it():
         raise errors.pop()
 
     errors = [OSError(), subprocess.TimeoutExpired("codex", 1)]
-    queue = QueueCommandRoute(CODEX._replace(report=StatusReport(IDLE, kind=INTERRUPTED)), fail)
+    queue = QueueCommandRoute(CODEX.replace(report=StatusReport(IDLE, kind=INTERRUPTED)), fail)
     assert (await queue.check_readiness()).needs_typing
     assert (await QueueCommandRoute(CODEX, fail).check_readiness()).busy
     assert [(await queue.deliver(make_prompt())).status for _ in range(2)] == [UNKNOWN, FAILED]

@@ -92,7 +92,7 @@ class Terminal(KnowsBuiltInAgents):
     async def read_screen(self, _row):
         if self._state.get("closed"):
             return TerminalRequestRefused("ended", "it has ended")
-        return TerminalSnapshot(self._emulator.snapshot(0), "", 0, False)._replace(**self._state)
+        return TerminalSnapshot(self._emulator.snapshot(0), "", 0, False).replace(**self._state)
 
     async def type_if_screen_unchanged(self, _row, data, _snapshot, **_):
         if not data:

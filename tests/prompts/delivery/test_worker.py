@@ -23,7 +23,7 @@ pytestmark = pytest.mark.guard
 
 PAUSED = {"hold": BY_USER, "pause_reason": "you paused it", "acknowledged": ""}
 CONTINUE = make_prompt("continue", continuation=Continuation(EPOCH, SESSION.id), skips_pause=True)
-LOGGED = SESSION._replace(transcript="/log")
+LOGGED = SESSION.replace(transcript="/log")
 DELIVERED, NOT_NOW, FAILED, UNKNOWN = DeliveryStatus
 
 
@@ -56,7 +56,7 @@ async def test_prompt_waits_until_the_agent_is_ready(engine, agent, readiness):
         (make_prompt(), {"resets_in": 600}, False),
         (make_prompt(), {"resets_in": -1}, False),
         (make_prompt(), {"resets_in": -10, "continues_at_reset": True}, False),
-        (CONTINUE._replace(continuation=Continuation(EPOCH + 60)), {"resets_in": -10}, False),
+        (CONTINUE.replace(continuation=Continuation(EPOCH + 60)), {"resets_in": -10}, False),
         (CONTINUE, {"resets_in": -10}, True),
         (make_prompt(ignores_limit=True), {"resets_in": 600}, True),
         (make_prompt("/compact"), {"resets_in": 600}, False),
@@ -122,8 +122,8 @@ async def test_only_a_due_prompt_resumes_a_resting_agent(engine, monkeypatch, ag
 @pytest.mark.parametrize(
     ("agent", "sent", "queued"),
     [
-        ({"session": SESSION._replace(id="another")}, [], []),
-        ({"session": LOGGED._replace(turn_started=EPOCH + 1)}, [], []),
+        ({"session": SESSION.replace(id="another")}, [], []),
+        ({"session": LOGGED.replace(turn_started=EPOCH + 1)}, [], []),
         ({"session": LOGGED}, ["continue"], []),
         ({"session": LOGGED, "state": WORKING, "age": -1}, [], ["continue"]),
         ({"state": DONE, "age": -1}, [], []),
@@ -256,7 +256,7 @@ async def test_old_stop_that_still_shows_after_a_prompt_is_ignored_only_after_a_
         (PAUSED, make_prompt()),
         (
             {"hold": AGENT_ENDED, "pause_reason": "the agent was ended"},
-            CONTINUE._replace(continuation=Continuation(EPOCH + 60)),
+            CONTINUE.replace(continuation=Continuation(EPOCH + 60)),
         ),
     ],
 )
@@ -331,8 +331,8 @@ async def test_attempt_is_saved_when_it_begins_and_its_id_is_remembered_afterwar
 
 
 CHANGES = {
-    "removed": lambda queue: queue._replace(prompts=()),
-    "edited": lambda queue: queue._replace(prompts=(make_prompt(text="edited", when=LATER),)),
+    "removed": lambda queue: queue.replace(prompts=()),
+    "edited": lambda queue: queue.replace(prompts=(make_prompt(text="edited", when=LATER),)),
     "paused": lambda queue: queue.with_hold(BY_USER, "you paused it"),
 }
 

@@ -215,7 +215,7 @@ def test_paste_that_is_not_a_dropped_image_attaches_nothing(tmp_path):
 
 async def test_changing_a_queued_prompt_in_the_dialog_loses_nothing_and_does_nothing_unasked():
     def show(*prompts):
-        engine.show(engine.fleet._replace(queues={A: PromptQueue(prompts)} if prompts else {}))
+        engine.show(engine.fleet.replace(queues={A: PromptQueue(prompts)} if prompts else {}))
         return press(one)
 
     async def edit(text):

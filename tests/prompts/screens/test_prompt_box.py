@@ -78,8 +78,8 @@ async def test_prompt_box_stays_with_its_agent_when_the_list_changes():
 async def test_answer_to_a_question_that_has_ended_the_turn_is_not_said_to_be_queued():
     async with open_scene(IDLE) as one:
         fleet = one.engine.fleet
-        asking = fleet.registry_entries["a-box"]._replace(state="blocked", question="Which colour?")
-        one.engine.show(fleet._replace(registry_entries={**fleet.registry_entries, "a-box": asking}))
+        asking = fleet.registry_entries["a-box"].replace(state="blocked", question="Which colour?")
+        one.engine.show(fleet.replace(registry_entries={**fleet.registry_entries, "a-box": asking}))
         await press(one, "r", "x")
         assert "Which colour?" in one.screen_text()
         assert (typed(one), "will be queued" in one.screen_text()) == ("x", False)
@@ -89,11 +89,9 @@ async def test_new_agent_under_the_same_handle_does_not_get_the_old_ones_draft()
     async with open_scene(IDLE) as one:
         scene = one.engine
         await press(one, "r", *"mine")
-        rows = {"new": scene.fleet.rows["a"]._replace(id="new")}
+        rows = {"new": scene.fleet.rows["a"].replace(id="new")}
         scene.show(
-            scene.fleet._replace(
-                rows=rows, registry_entries=agents({"a-box": entry(workspace_id="new", root="/src/a")})
-            )
+            scene.fleet.replace(rows=rows, registry_entries=agents({"a-box": entry(workspace_id="new", root="/src/a")}))
         )
         await press(one, "enter")
         assert "it is no longer in the list" in one.widget_text("#prompt-note")

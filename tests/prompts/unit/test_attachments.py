@@ -117,7 +117,7 @@ def test_upload_appears_only_when_it_is_whole(here, there, tmp_path):
 )
 def test_malformed_piece_writes_nothing(there, tmp_path, change):
     with pytest.raises(RefusedError):
-        there.receive(AttachmentPart(TAG, 0, "eA==", 1)._replace(**change))
+        there.receive(AttachmentPart(TAG, 0, "eA==", 1).replace(**change))
     assert not (tmp_path / "there").exists()
 
 

@@ -280,7 +280,7 @@ async def test_file_refuses_a_locked_inbox_with_the_wait_named_and_blocks_nobody
 
 async def test_file_appends_nothing_if_its_turn_comes_too_late_for_the_sender(comm_home: Path) -> None:
     """RES-07: the sender gives up after 5 s, so filing any later would duplicate the message on a retry."""
-    home = home_at(comm_home, h=live())._replace(clock=JumpingClock(SystemClock().now()))
+    home = home_at(comm_home, h=live()).replace(clock=JumpingClock(SystemClock().now()))
     waits: list[float] = []
 
     async def busy[T](function: Callable[[], T]) -> T:
@@ -301,7 +301,7 @@ async def test_forwarded_file_appends_nothing_if_its_turn_comes_after_a_second(
     comm_home: Path, *, offered: bool
 ) -> None:
     """RES-08: forwards and offers time out one second after the lock wait, so filing must start before then."""
-    home = home_at(comm_home, h=live())._replace(clock=JumpingClock(SystemClock().now()))
+    home = home_at(comm_home, h=live()).replace(clock=JumpingClock(SystemClock().now()))
     waits: list[float] = []
 
     async def busy[T](function: Callable[[], T]) -> T:
@@ -330,7 +330,7 @@ async def test_file_asks_no_other_daemon_if_it_is_too_late_to_forward(
         boxes(TWO_BOXES)
         home = home_at(comm_home, disk=MountedDisk(STALE_MOUNT), procs=MachineWithId("m9"), h=live())
         (comm_home / "inbox-lock-manager").write_text("nfs4 server:/export\nm2\n")
-    home = home._replace(clock=JumpingClock(SystemClock().now()))
+    home = home.replace(clock=JumpingClock(SystemClock().now()))
     asked: list[DeliveryRequest] = []
 
     async def offers(request: DeliveryRequest) -> InboxDeliverySuccess:
@@ -480,7 +480,7 @@ async def test_guest_waits_for_a_slow_hub_for_the_lock_wait_plus_a_second(
     home = home_at(comm_home, disk=MountedDisk(STALE_MOUNT), procs=MachineWithId("m9"), h=live())
     (comm_home / "inbox-lock-manager").write_text("nfs4 server:/export\nm2\n")
     path = comm_home.parent / "sot-relay.sock"
-    async with daemon(home._replace(clock=Late(at))) as one:
+    async with daemon(home.replace(clock=Late(at))) as one:
         with ScriptedDaemon(path, {"comm.file": {"ok": True}}):
             said = await file(one)
     assert said == (

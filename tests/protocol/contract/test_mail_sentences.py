@@ -212,7 +212,7 @@ def test_hub_says_how_to_proceed_if_another_machine_wrote_the_record(home: CommH
 
 def test_filing_on_a_hub_without_a_machine_id_says_what_to_provide(home: CommHome) -> None:
     """RT1-16: without a machine id the hub writes no record, files nothing, and explains the fix."""
-    nameless = home._replace(procs=MachineWithId("-"))
+    nameless = home.replace(procs=MachineWithId("-"))
     os.unlink(home.lock_manager_file_path)
     assert mounts.write_lock_manager_file_if_hub(nameless, named_hub=True).error.endswith(
         "give this machine a machine id (/etc/machine-id on Linux), then restart the daemon"
@@ -229,7 +229,7 @@ def test_default_wait_is_2_seconds_for_a_writer_and_3_for_a_reader(home: CommHom
     del held
     put(home, LINE)
     clock = JumpingClock()
-    there = home._replace(clock=clock)
+    there = home.replace(clock=clock)
     began = clock.monotonic()
     assert inbox.append_lines(there, "h", LINE, NFS) == AppendFailed(
         "the inbox lock for @h was held for 2s — nothing was appended"
@@ -249,7 +249,7 @@ def test_writers_and_readers_on_nfs4_retry_every_15_to_25_ms(home: CommHome, hel
         lambda home: inbox.count_unread(home, "h", NFS),
     ):
         clock = JumpingClock()
-        look(home._replace(clock=clock))
+        look(home.replace(clock=clock))
         assert len(clock.slept) > 50
         assert all(0.015 <= pause <= 0.025 for pause in clock.slept[:-1])
 
@@ -259,7 +259,7 @@ def test_wait_on_a_local_or_no_lock_manager_blocks_and_never_sleeps(home: CommHo
     """WAI-04: with a `local` or `none@` manager, the wait is a blocking call with a timeout."""
     del held
     clock = JumpingClock()
-    assert isinstance(inbox.append_lines(home._replace(clock=clock), "h", LINE, manager, wait_s=0.05), AppendFailed)
+    assert isinstance(inbox.append_lines(home.replace(clock=clock), "h", LINE, manager, wait_s=0.05), AppendFailed)
     assert clock.slept == []
 
 

@@ -66,7 +66,7 @@ class Daemon(ScriptedDaemon):
 def session(private_folder: Path) -> FakeSession:
     """Have a session that is joined as @me."""
     found = FakeSession(private_folder / "s").write_self_file("me\nrepo=alpha\nroot={root}\n")
-    found.home = found.home._replace(clock=JumpingClock(NOW))
+    found.home = found.home.replace(clock=JumpingClock(NOW))
     return found.write_registry({"me": None})
 
 

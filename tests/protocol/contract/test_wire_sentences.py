@@ -121,7 +121,7 @@ def test_send_tries_no_second_route_if_its_own_daemon_does_not_file(
 ) -> None:
     """RT1-21: if the chosen daemon is silent or too old for `comm.file`, the send fails with no fallback."""
     monkeypatch.setenv("SOT_INBOX_LOCK_WAIT_SECS", "0")
-    home = home_with(comm_home, appends=False, h=live())._replace(clock=SystemClock() if answer else Late(2.9))
+    home = home_with(comm_home, appends=False, h=live()).replace(clock=SystemClock() if answer else Late(2.9))
     why = "unknown op: comm.file" if answer else f"the daemon did not answer at {own.endpoint}"
     assert told(own, home, answer) == f"FAILED -> @h: {why}"
     assert not hub.requests
@@ -253,7 +253,7 @@ def test_send_waits_at_most_five_seconds_for_the_answer(
     """RES-07: a sender waits 3 s longer than the lock wait, which makes 5 s by default."""
     for name, value in said.items():
         monkeypatch.setenv(name, value)
-    home = home_with(comm_home)._replace(clock=Late(after))
+    home = home_with(comm_home).replace(clock=Late(after))
     failed = SendFailure(f"FAILED -> @h: the daemon did not answer at {hub.endpoint}")
     assert send(home) == (SendSuccess("filed -> @h", by_daemon=True) if filed else failed)
 

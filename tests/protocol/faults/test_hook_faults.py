@@ -74,7 +74,7 @@ NAMES = ["stop", "prompt", "ask", "answer", "dialog", "beat"]
 
 
 def on(session: JoinedSession, disk: CountingDisk, act: Act) -> object:
-    return act(session.home._replace(disk=disk))
+    return act(session.home.replace(disk=disk))
 
 
 def check_whole(session: JoinedSession) -> dict[str, Any]:
@@ -122,7 +122,7 @@ def test_next_hook_does_the_work_if_one_dies_at_any_step(session: JoinedSession,
             assert at > 5, "a hook has more steps than that"
             break
         check_whole(session)
-        later = session.home._replace(procs=_Next(), disk=CountingDisk(), clock=_Patient())
+        later = session.home.replace(procs=_Next(), disk=CountingDisk(), clock=_Patient())
         outcome = act(later)
         entry = check_whole(session)
         if name == "stop":

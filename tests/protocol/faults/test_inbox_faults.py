@@ -221,8 +221,8 @@ def test_count_and_peek_answer_or_fail_but_never_undercount_if_any_step_fails(tm
     (tmp_path / "inbox" / "a.jsonl").write_bytes(OLD * 2 + torn)
     (tmp_path / "read" / "a.cursor").write_text(cursor.format_cursor(1, OLD))
     for look in (
-        lambda disk: inbox.count_unread(home._replace(disk=disk), "a", wait_s=0),
-        lambda disk: inbox_pages.read_inbox_page_without_marking_read(home._replace(disk=disk), "a", 5),
+        lambda disk: inbox.count_unread(home.replace(disk=disk), "a", wait_s=0),
+        lambda disk: inbox_pages.read_inbox_page_without_marking_read(home.replace(disk=disk), "a", 5),
     ):
         for number in range(1, len(record_steps(look)) + 1):
             disk = FailingDisk(number, errno.EIO)

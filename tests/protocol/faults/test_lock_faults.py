@@ -111,7 +111,7 @@ def live_reclaimer(scene: Scene) -> None:
 
 
 def released(scene: Scene) -> None:
-    outcome = acquire_registry_lock(scene.me._replace(disk=MountedDisk()), RegistryLockTimeout.RULED)
+    outcome = acquire_registry_lock(scene.me.replace(disk=MountedDisk()), RegistryLockTimeout.RULED)
     assert isinstance(outcome, HeldRegistryLock)
     release_registry_lock(scene.me, outcome)
 
@@ -186,13 +186,13 @@ def check_alive(scene: Scene, guarded: str, mode: str) -> None:
         refusal = acquire_registry_lock(scene.home(), RegistryLockTimeout.HEARTBEAT)
         assert isinstance(refusal, LockNotAcquired), mode
         registry_lock._thread_mutex.acquire()
-        release_registry_lock(scene.me._replace(disk=MountedDisk()), scene.held)
+        release_registry_lock(scene.me.replace(disk=MountedDisk()), scene.held)
     assert not registry_lock._thread_mutex.locked(), mode
     if guarded:
         assert holder == guarded, mode
         os.unlink(scene.lock)  # the live one releases, and ends
         scene.machine.end(scene.live.procs.pid())
-    gets_through(scene.me._replace(disk=MountedDisk()))
+    gets_through(scene.me.replace(disk=MountedDisk()))
     gets_through(scene.home())
 
 

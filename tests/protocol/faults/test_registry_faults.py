@@ -122,7 +122,7 @@ def test_counted_steps_include_every_step_that_matters() -> None:
 
 def next_writers_get_through(scene: Scene) -> None:
     before = scene.state()
-    for home in (scene.me._replace(disk=Quick()), scene.other):
+    for home in (scene.me.replace(disk=Quick()), scene.other):
         written = update_registry(home, writes(before + "+"), RegistryLockTimeout.RULED)
         assert isinstance(written, RegistryWriteSucceeded), written
         assert scene.state() == before + "+"
@@ -184,7 +184,7 @@ def test_unreadable_registry_stays_unchanged_if_a_step_of_a_replace_fails(tmp_pa
 
 def check_home(home: CommHome, *, older: bool) -> None:
     """The home is made whole by the next call; a registry that was there is the same to the byte."""
-    good = home._replace(disk=Quick())
+    good = home.replace(disk=Quick())
     if os.path.exists(home.registry_path):
         assert good.disk.read(home.registry_path) in ({OLD} if older else {b'{"protocol_version":1,"agents":{}}\n'})
     elif older:

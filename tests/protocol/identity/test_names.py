@@ -214,7 +214,7 @@ def test_start_joins_after_a_lock_held_for_sixteen_seconds(comm_home):
             if self.monotonic() > began + 16 and lock.is_dir():
                 lock.rmdir()
 
-    home = session.home._replace(clock=Clock(NOW))
+    home = session.home.replace(clock=Clock(NOW))
     began = home.clock.monotonic()
     joined = start.join_at_start(home, session.who_am_i(), session.environ, str(session.cwd), "startup")
     assert joined.handle.startswith("alpha-")

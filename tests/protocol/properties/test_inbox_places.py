@@ -123,7 +123,7 @@ def test_writer_files_at_once_while_a_count_parses_and_is_not_counted(
             return super().read_at(descriptor, count, offset)
 
     assert isinstance(inbox.append_lines(home, "h", MINE), MessagesAppended)
-    assert inbox.count_unread(home._replace(disk=Meanwhile()), "h") == UnreadCount(
+    assert inbox.count_unread(home.replace(disk=Meanwhile()), "h") == UnreadCount(
         1, 1, "2026-01-02T03:04:05Z", newest=1
     )
     assert isinstance(filed[0], AppendFailed)

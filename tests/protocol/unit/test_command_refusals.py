@@ -38,7 +38,7 @@ def test_refused_caller_reads_sends_and_changes_nothing(run, sent, monkeypatch):
     resolve = session_identity.resolve_identity
     before = run.agents()
     monkeypatch.setattr(
-        session_identity, "resolve_identity", lambda *a, **k: resolve(*a, **k)._replace(refusal="a sub-agent")
+        session_identity, "resolve_identity", lambda *a, **k: resolve(*a, **k).replace(refusal="a sub-agent")
     )
     monkeypatch.setattr(questions, "read_questions", lambda *_: {"n1": Mock()})
     monkeypatch.setattr(replying, "send_reply_to_mail_question", lambda *_: sent.append("reply"))

@@ -42,7 +42,7 @@ FAULT = FindingLevel.FAULT
 NOW = 1_780_000_000.0
 HOME = CommHome("/c", procs=FakeMachine(machine="m1").start())
 EXT4 = Mount("27", "1", "/", "ext4", "/dev/vda", frozenset({"rw"}))
-OVERLAY = EXT4._replace(fs_type="overlay", source="overlay")
+OVERLAY = EXT4.replace(fs_type="overlay", source="overlay")
 ME = ProcessRecord("box", "m1", "b1", "4026531836", "10", "100")
 
 
@@ -145,7 +145,7 @@ def test_mode_check_covers_only_what_the_contract_wants_private(comm_home: Path)
     [
         (EXT4, True, OK),
         (OVERLAY, True, OK),
-        (EXT4._replace(options=frozenset({"ro"})), True, FAULT),
+        (EXT4.replace(options=frozenset({"ro"})), True, FAULT),
         (None, True, WARN),
         (None, False, OK),
     ],
@@ -165,7 +165,7 @@ def test_each_kind_of_mount_has_its_finding(mount: Mount | None, linux: bool, le
     ],
 )
 def test_mount_with_local_locks_is_reported_with_the_consequence(kind: str, options: str, why: str) -> None:
-    mount = EXT4._replace(fs_type=kind, source="nas:/home", point="/c", options=frozenset(options.split()))
+    mount = EXT4.replace(fs_type=kind, source="nas:/home", point="/c", options=frozenset(options.split()))
     found = home_checks.assess_home_file_system("/c", mount, linux=True)
     told = f"{kind}, nas:/home mounted on /c"
     if why:
@@ -183,8 +183,8 @@ def test_mount_with_local_locks_is_reported_with_the_consequence(kind: str, opti
             (WARN, "export SOT_COMM_HOME=/a/folder/on/a/local/disk"),
             id="no-fresh-reads",
         ),
-        pytest.param(ME._replace(machine="-"), True, (WARN, "sudo systemd-machine-id-setup"), id="no-machine-id"),
-        pytest.param(ME._replace(namespace="-"), True, (WARN, "ls -l /proc/self"), id="a-proc-of-others"),
+        pytest.param(ME.replace(machine="-"), True, (WARN, "sudo systemd-machine-id-setup"), id="no-machine-id"),
+        pytest.param(ME.replace(namespace="-"), True, (WARN, "ls -l /proc/self"), id="a-proc-of-others"),
     ],
 )
 def test_missing_proof_field_gives_a_warning_with_its_fix(
@@ -304,12 +304,12 @@ HELD = RegistryLockSnapshot(LockFileState.HELD, ME, 30.0, "dead: same boot, pid 
     [
         pytest.param(RegistryLockSnapshot(LockFileState.FREE), False, (OK, ""), id="free"),
         pytest.param(HELD, True, (FAULT, "sot-tui lock-clear"), id="dead"),
-        pytest.param(HELD._replace(age_s=0.1), True, (FAULT, "sot-tui lock-clear"), id="dead-just-now"),
-        pytest.param(HELD._replace(provable=False), True, (WARN, "ps -o pid,lstart,args -p 10"), id="alive-here"),
-        pytest.param(HELD._replace(provable=False), False, (WARN, "ssh box sot-tui lock-clear"), id="elsewhere"),
-        pytest.param(HELD._replace(provable=False, age_s=1.9), True, (OK, ""), id="a-write-of-the-moment"),
+        pytest.param(HELD.replace(age_s=0.1), True, (FAULT, "sot-tui lock-clear"), id="dead-just-now"),
+        pytest.param(HELD.replace(provable=False), True, (WARN, "ps -o pid,lstart,args -p 10"), id="alive-here"),
+        pytest.param(HELD.replace(provable=False), False, (WARN, "ssh box sot-tui lock-clear"), id="elsewhere"),
+        pytest.param(HELD.replace(provable=False, age_s=1.9), True, (OK, ""), id="a-write-of-the-moment"),
         pytest.param(
-            HELD._replace(provable=False, age_s=2.0), True, (WARN, "ps -o pid,lstart,args -p 10"), id="just-past-one"
+            HELD.replace(provable=False, age_s=2.0), True, (WARN, "ps -o pid,lstart,args -p 10"), id="just-past-one"
         ),
         pytest.param(
             RegistryLockSnapshot(LockFileState.OLDER_VERSION, None, 9.0), False, (FAULT, "rmdir /c/l"), id="older"
@@ -332,13 +332,13 @@ def test_each_state_of_the_lock_has_its_finding(
     ("holder", "here"),
     [
         (ME, True),
-        (ME._replace(machine="m2"), False),
-        (ME._replace(machine="-"), True),
-        (ME._replace(machine="-", name="far"), False),
+        (ME.replace(machine="m2"), False),
+        (ME.replace(machine="-"), True),
+        (ME.replace(machine="-", name="far"), False),
     ],
 )
 def test_holder_is_judged_by_its_machine_id_or_else_by_its_name(holder: ProcessRecord, here: bool) -> None:
-    assert home_checks.is_lock_holder_on_this_machine(HELD._replace(record=holder), ME) is here
+    assert home_checks.is_lock_holder_on_this_machine(HELD.replace(record=holder), ME) is here
     assert not home_checks.is_lock_holder_on_this_machine(RegistryLockSnapshot(LockFileState.FREE), ME)
 
 
@@ -421,7 +421,7 @@ BRIDGE = (
         ),
         (
             LAB,
-            DOWN._replace(why="hello refused: no", next_try_s=0),
+            DOWN.replace(why="hello refused: no", next_try_s=0),
             "",
             FAULT,
             "disconnected from hub for 2h: hello refused: no; trying again now",
@@ -532,7 +532,7 @@ def test_each_settings_warning_is_one_finding() -> None:
         (EXT4, folder(0o700), OK),
         (EXT4, PathStatResult(), OK),
         (None, PathStatResult(), OK),
-        (EXT4._replace(fs_type="nfs4"), PathStatResult(), WARN),
+        (EXT4.replace(fs_type="nfs4"), PathStatResult(), WARN),
         (EXT4, PathStatResult(mode=stat.S_IFREG | 0o600), FAULT),
         (EXT4, PathStatResult(error="Permission denied"), FAULT),
         (EXT4, PathStatResult(broken_symlink="/"), FAULT),
@@ -643,7 +643,7 @@ def test_topology_finding_depends_on_whether_it_is_usable() -> None:
     )
     alone = "this machine is on its own: no other machines are set up"
     assert daemon_checks.assess_hosts_file("/t", "hub", None) == (DoctorFinding(OK, "topology", alone, quiet=True),)
-    assert daemon_checks.assess_hosts_file("/t", "hub", BOXES._replace(warnings=("w",))) == (
+    assert daemon_checks.assess_hosts_file("/t", "hub", BOXES.replace(warnings=("w",))) == (
         DoctorFinding(OK, "topology", "this machine is the hub"),
         DoctorFinding(WARN, "topology", "/t: w", edit),
     )
@@ -688,38 +688,38 @@ NO_SENDER = DoctorFinding(OK, "pushes", "off: no topic is configured", quiet=Tru
     ("found", "expected"),
     [
         pytest.param(PUSHES, [DoctorFinding(OK, "pushes", f"{CONFIGURED}sent at t")], id="well"),
-        pytest.param(PUSHES._replace(last=None), [DoctorFinding(OK, "pushes", f"{CONFIGURED}none")], id="none-yet"),
+        pytest.param(PUSHES.replace(last=None), [DoctorFinding(OK, "pushes", f"{CONFIGURED}none")], id="none-yet"),
         pytest.param(
-            PUSHES._replace(last=LastPushResult("t", "not delivered", "x; cause: refused")),
+            PUSHES.replace(last=LastPushResult("t", "not delivered", "x; cause: refused")),
             [DoctorFinding(WARN, "pushes", f"{CONFIGURED}not delivered at t (refused)", "sot-tui notify test")],
             id="failed",
         ),
         pytest.param(
-            PUSHES._replace(server=None, last=None),
+            PUSHES.replace(server=None, last=None),
             [DoctorFinding(OK, "pushes", "on; sent by each agent's hooks; last one: none")],
             id="not-served",
         ),
         pytest.param(
-            PUSHES._replace(disabled=True),
+            PUSHES.replace(disabled=True),
             [DoctorFinding(OK, "pushes", "switched off by $STEWARD_NTFY_DISABLED")],
             id="switched-off",
         ),
-        pytest.param(PUSHES._replace(sender=False), [NO_SENDER], id="no-sender"),
+        pytest.param(PUSHES.replace(sender=False), [NO_SENDER], id="no-sender"),
         pytest.param(
             HELD_BACK, [NO_SENDER, DoctorFinding(OK, "quiet hours", "22:00-07:00, now; 2 held back")], id="quiet-now"
         ),
         pytest.param(
-            HELD_BACK._replace(quiet_now=False, held=0),
+            HELD_BACK.replace(quiet_now=False, held=0),
             [NO_SENDER, DoctorFinding(OK, "quiet hours", "22:00-07:00; 0 held back")],
             id="quiet-later",
         ),
         pytest.param(
-            HELD_BACK._replace(quiet_hours="", quiet_now=False, held=1),
+            HELD_BACK.replace(quiet_hours="", quiet_now=False, held=1),
             [NO_SENDER, DoctorFinding(OK, "quiet hours", "none; 1 held back")],
             id="held-of-earlier-hours",
         ),
         pytest.param(
-            HELD_BACK._replace(held=None),
+            HELD_BACK.replace(held=None),
             [NO_SENDER, DoctorFinding(WARN, "quiet hours", "the held notifications cannot be read", "sot-tui info")],
             id="unreadable",
         ),
@@ -749,7 +749,7 @@ BY_HAND = PushSenderProcess(7, "daemon", PushTopicMatch.ELSEWHERE, "", managed=F
             id="only-there",
         ),
         pytest.param(
-            BY_HAND._replace(what="notifyd", sends=PushTopicMatch.NOWHERE),
+            BY_HAND.replace(what="notifyd", sends=PushTopicMatch.NOWHERE),
             True,
             WARN,
             f"the notifyd (pid 7) has no topic, but this shell has one{KEEPS}",
@@ -757,7 +757,7 @@ BY_HAND = PushSenderProcess(7, "daemon", PushTopicMatch.ELSEWHERE, "", managed=F
             id="only-here",
         ),
         pytest.param(
-            BY_HAND._replace(what="dashboard", sends=PushTopicMatch.AS_HERE, settings="/o.toml"),
+            BY_HAND.replace(what="dashboard", sends=PushTopicMatch.AS_HERE, settings="/o.toml"),
             False,
             WARN,
             f"the dashboard (pid 7) reads its quiet hours from /o.toml{KEEPS}, "
@@ -766,7 +766,7 @@ BY_HAND = PushSenderProcess(7, "daemon", PushTopicMatch.ELSEWHERE, "", managed=F
             id="other-settings",
         ),
         pytest.param(
-            BY_HAND._replace(managed=True, settings="/o.toml"),
+            BY_HAND.replace(managed=True, settings="/o.toml"),
             True,
             WARN,
             f"the background service (pid 7) {ANOTHER} and reads its quiet hours from /o.toml{KEEPS}",
@@ -792,10 +792,10 @@ HOOKS = HookInstallStatus("claude", "/h/.claude/settings.json", has_folder=True,
     ("found", "expected"),
     [
         pytest.param(HOOKS, (OK, ""), id="all"),
-        pytest.param(HOOKS._replace(missing=6), (WARN, "sot-tui setup"), id="none"),
-        pytest.param(HOOKS._replace(missing=1), (WARN, "sot-tui setup"), id="some"),
-        pytest.param(HOOKS._replace(error="x"), (FAULT, "${EDITOR:-vi} /h/.claude/settings.json"), id="unreadable"),
-        pytest.param(HOOKS._replace(has_folder=False, missing=6), (OK, ""), id="no-such-agent-here"),
+        pytest.param(HOOKS.replace(missing=6), (WARN, "sot-tui setup"), id="none"),
+        pytest.param(HOOKS.replace(missing=1), (WARN, "sot-tui setup"), id="some"),
+        pytest.param(HOOKS.replace(error="x"), (FAULT, "${EDITOR:-vi} /h/.claude/settings.json"), id="unreadable"),
+        pytest.param(HOOKS.replace(has_folder=False, missing=6), (OK, ""), id="no-such-agent-here"),
     ],
 )
 def test_each_state_of_the_hooks_has_its_finding(found: HookInstallStatus, expected: tuple[FindingLevel, str]) -> None:
@@ -804,7 +804,7 @@ def test_each_state_of_the_hooks_has_its_finding(found: HookInstallStatus, expec
 
 @pytest.mark.parametrize(("missing", "stand"), [(6, "not"), (5, "only 1 of 6"), (1, "only 5 of 6")])
 def test_partly_installed_hooks_are_reported_with_their_count(missing: int, stand: str) -> None:
-    assert hook_checks.assess_hook_installation(HOOKS._replace(missing=missing)).fact.startswith(
+    assert hook_checks.assess_hook_installation(HOOKS.replace(missing=missing)).fact.startswith(
         f"{stand} installed in "
     )
 
@@ -819,18 +819,18 @@ GOOD = TerminalCapabilities(is_tty=True, term="xterm-256color", true_colour=True
     [
         pytest.param(GOOD, False, {}, id="well"),
         pytest.param(TerminalCapabilities(is_tty=False), False, {}, id="none"),
-        pytest.param(GOOD._replace(term="dumb"), False, {"terminal": FAULT}, id="dumb"),
-        pytest.param(GOOD._replace(term=""), False, {"terminal": FAULT}, id="no-term"),
-        pytest.param(GOOD._replace(utf8=False), False, {"signs": WARN}, id="no-utf8"),
-        pytest.param(GOOD._replace(utf8=False), True, {}, id="no-utf8-but-ascii"),
-        pytest.param(GOOD._replace(size=(49, 40)), False, {"size": WARN}, id="too-narrow"),
-        pytest.param(GOOD._replace(size=(120, 15)), False, {"size": WARN}, id="too-low"),
-        pytest.param(GOOD._replace(size=(50, 20)), False, {}, id="narrow"),
-        pytest.param(GOOD._replace(size=None), False, {"size": WARN}, id="unknown-size"),
-        pytest.param(GOOD._replace(tmux=EnclosingTmux("3.1c", "on", {})), False, {}, id="tmux-copies"),
-        pytest.param(GOOD._replace(tmux=EnclosingTmux("3.10", "external", {})), False, {}, id="default-tmux"),
-        pytest.param(GOOD._replace(tmux=EnclosingTmux("3.1c", "external", {})), False, {"clipboard": WARN}, id="old"),
-        pytest.param(GOOD._replace(tmux=EnclosingTmux("3.4", "off", {})), False, {"clipboard": WARN}, id="tmux-off"),
+        pytest.param(GOOD.replace(term="dumb"), False, {"terminal": FAULT}, id="dumb"),
+        pytest.param(GOOD.replace(term=""), False, {"terminal": FAULT}, id="no-term"),
+        pytest.param(GOOD.replace(utf8=False), False, {"signs": WARN}, id="no-utf8"),
+        pytest.param(GOOD.replace(utf8=False), True, {}, id="no-utf8-but-ascii"),
+        pytest.param(GOOD.replace(size=(49, 40)), False, {"size": WARN}, id="too-narrow"),
+        pytest.param(GOOD.replace(size=(120, 15)), False, {"size": WARN}, id="too-low"),
+        pytest.param(GOOD.replace(size=(50, 20)), False, {}, id="narrow"),
+        pytest.param(GOOD.replace(size=None), False, {"size": WARN}, id="unknown-size"),
+        pytest.param(GOOD.replace(tmux=EnclosingTmux("3.1c", "on", {})), False, {}, id="tmux-copies"),
+        pytest.param(GOOD.replace(tmux=EnclosingTmux("3.10", "external", {})), False, {}, id="default-tmux"),
+        pytest.param(GOOD.replace(tmux=EnclosingTmux("3.1c", "external", {})), False, {"clipboard": WARN}, id="old"),
+        pytest.param(GOOD.replace(tmux=EnclosingTmux("3.4", "off", {})), False, {"clipboard": WARN}, id="tmux-off"),
     ],
 )
 def test_each_level_of_terminal_support_has_its_finding(
@@ -856,7 +856,7 @@ def test_each_level_of_terminal_support_has_its_finding(
 def test_size_is_rated_correctly_at_and_just_below_each_bound(
     size: tuple[int, int], level: FindingLevel, words: str
 ) -> None:
-    found = terminal_checks.assess_terminal(GOOD._replace(size=size), ascii_signs=False)[-1]
+    found = terminal_checks.assess_terminal(GOOD.replace(size=size), ascii_signs=False)[-1]
     assert (found.level, found.fact.startswith(words), "layout" in found.fact) == (level, True, "layout" in words)
 
 
@@ -870,5 +870,5 @@ def test_size_is_rated_correctly_at_and_just_below_each_bound(
     ],
 )
 def test_number_of_colours_follows_what_the_terminal_reports(changes: dict[str, object], words: str) -> None:
-    found = terminal_checks.assess_terminal(GOOD._replace(**changes), ascii_signs=False)  # type: ignore[arg-type]  # names fields
+    found = terminal_checks.assess_terminal(GOOD.replace(**changes), ascii_signs=False)  # type: ignore[arg-type]  # names fields
     assert next(one.fact for one in found if one.what == "colours") == words

@@ -15,7 +15,7 @@ pytestmark = pytest.mark.guard
 
 def test_waiting_session_that_cannot_be_answered_names_only_a_step_that_helps(account):
     def find_step(**fields):
-        session = Session("claude", "1", report=StatusReport(BLOCKED))._replace(**fields)
+        session = Session("claude", "1", report=StatusReport(BLOCKED)).replace(**fields)
         return missing_steps.annotate_with_missing_setup_step(account.home, account.environ, session).missing_step
 
     assert [find_step(), find_step(row="ws-1"), find_step(report=StatusReport()), find_step(account="/other")] == [

@@ -181,7 +181,7 @@ def test_install_killed_at_any_step_leaves_whole_recorded_files_and_the_next_fin
     for number in range(1, steps + 1):
         home = CommHome(str(tmp_path / f"comm{number}"))
         disk = CrashingDisk(number)
-        assert crashes(lambda home=home, disk=disk: install_scripts(home._replace(disk=disk), "1.2.3"))  # type: ignore[misc]
+        assert crashes(lambda home=home, disk=disk: install_scripts(home.replace(disk=disk), "1.2.3"))  # type: ignore[misc]
         written = {path.name: path.read_bytes() for path in bin_of(home).glob("comm-*")}
         assert all(text == scripts.render_script(name) for name, text in written.items())
         assert set(written) <= set(record(home) if written else [])
@@ -196,7 +196,7 @@ def test_disk_failure_at_any_install_step_gives_one_sentence_and_no_torn_script(
     for number in range(1, steps + 1):
         home = CommHome(str(tmp_path / f"comm{number}"))
         with suppress(UnreadableError):
-            install_scripts(home._replace(disk=FailingDisk(number, errno.ENOSPC)), "1.2.3")
+            install_scripts(home.replace(disk=FailingDisk(number, errno.ENOSPC)), "1.2.3")
         assert all(path.read_bytes() == scripts.render_script(path.name) for path in bin_of(home).glob("comm-*"))
         install_scripts(home, "1.2.3")
         assert record(home) == sorted(scripts.SCRIPTS)
@@ -270,7 +270,7 @@ def test_steward_is_whole_and_recorded_or_absent_if_an_install_dies_at_any_step(
     for number in range(1, steps + 1):
         home = CommHome(str(tmp_path / f"comm{number}"))
         disk = CrashingDisk(number)
-        assert crashes(lambda home=home, disk=disk: install_scripts(home._replace(disk=disk), "1.2.3", steward=True))  # type: ignore[misc]
+        assert crashes(lambda home=home, disk=disk: install_scripts(home.replace(disk=disk), "1.2.3", steward=True))  # type: ignore[misc]
         if bin_of(home).joinpath(STEWARD).exists():
             assert bin_of(home).joinpath(STEWARD).read_bytes() == scripts.render_script(STEWARD)
             assert STEWARD in record(home)
@@ -319,7 +319,7 @@ def test_install_error_names_the_failed_file_only_if_the_disk_does(home: CommHom
             raise OSError(errno.EIO, "Input/output error")
 
     with pytest.raises(UnreadableError, match="installed: Input/output error; run it again"):
-        install_scripts(home._replace(disk=Nameless()), "1.2.3")
+        install_scripts(home.replace(disk=Nameless()), "1.2.3")
     bin_of(home).joinpath("comm-join.sh").mkdir()
     with pytest.raises(UnreadableError, match=r"installed: Is a directory \(.*comm-join.*\); run it again"):
         install_scripts(home, "1.2.3", force=True)

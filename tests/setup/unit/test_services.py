@@ -301,7 +301,7 @@ def test_linger_is_queried_by_the_account_name(tmp_path: Path) -> None:
 
 def test_doctor_gives_an_error_and_the_next_step_if_no_row_would_outlive_the_daemon() -> None:
     def said(**more: Any) -> list[tuple[FindingLevel, str, str]]:
-        found = daemon_checks.ServiceDiagnostics("/u/sotd.service", ServiceFileState.INSTALLED)._replace(**more)
+        found = daemon_checks.ServiceDiagnostics("/u/sotd.service", ServiceFileState.INSTALLED).replace(**more)
         return [(one.level, one.fact, one.step) for one in daemon_checks.assess_daemon_service(found)]
 
     assert said() == [(FindingLevel.OK, "/u/sotd.service", "")]

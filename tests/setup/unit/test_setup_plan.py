@@ -117,11 +117,11 @@ def test_scripts_do_not_count_as_installed_if_one_is_a_link_or_unreadable(accoun
 def test_setup_names_the_hooks_or_service_file_that_cannot_be_written(account, tmp_path):
     account.settings.write_text('{"hooks": 1}')
     assert "settings.json is left alone" in account.plan().problems[0]
-    home = account.home._replace(disk=BreakableDisk())
+    home = account.home.replace(disk=BreakableDisk())
     unit = services.build_service_file({"HOME": str(tmp_path)}, "/sotd", "linux")
     services.install_service_file(home, unit)
     home.disk.broken = {"replace": "", "unlink": ""}
     with pytest.raises(UnreadableError, match="could not be written"):
-        services.install_service_file(home, unit._replace(text="new"))
+        services.install_service_file(home, unit.replace(text="new"))
     with pytest.raises(UnreadableError, match="could not be removed"):
         services.uninstall_service_file(home, unit)

@@ -95,7 +95,7 @@ DEAD_HOLDER_LOCK = RegistryLockState(
     inspection_count=3,
     inspected_at=NOW,
 )
-OTHER_MACHINE_LOCK = DEAD_HOLDER_LOCK._replace(
+OTHER_MACHINE_LOCK = DEAD_HOLDER_LOCK.replace(
     record="laptop:77aa:0c0c:4026531836:90:12",
     holder="laptop pid 90 start 12",
     dead=False,
@@ -175,7 +175,7 @@ def fleet(**changes: object) -> Fleet:
         registry=RegistryReadResult(RegistryReadStatus.PRESENT, NOW, version=1),
         lock=FREE_LOCK,
     )
-    return default._replace(**changes)  # type: ignore[arg-type]  # the keys are fields of Fleet
+    return default.replace(**changes)  # type: ignore[arg-type]  # the keys are fields of Fleet
 
 
 ROWS = {
@@ -414,7 +414,7 @@ class FakeClient:
 
     def show(self, shown: Fleet) -> None:
         """Replace the served data and notify the listeners."""
-        self.fleet = shown._replace(revision=self.fleet.revision + 1)
+        self.fleet = shown.replace(revision=self.fleet.revision + 1)
         for changed in tuple(self._listeners):
             changed()
 

@@ -119,4 +119,4 @@ class MergeScene(Scene):
         }  # fmt: skip
         for name in ("coupons", "invoices"):
             self.put(f"shop-wt-{name}", "o")
-        self.show(self.fleet._replace(merges=merges))
+        self.show(self.fleet.replace(merges=merges))

@@ -63,7 +63,7 @@ class Night(Scene):
         self.conversations = {}
         self.answers[ReadConversationPage] = self._read_conversation
         self.answers[ReadCheckOutput] = CheckOutput()
-        self.show(self.fleet._replace(absence=Absence(NOW - 34500, NOW)))
+        self.show(self.fleet.replace(absence=Absence(NOW - 34500, NOW)))
         for number, (name, text, activity, parent) in enumerate(tasks):
             add = self._add_agent if activity[1:2] == " " else self._add_planned_task
             add(number, project_of(name), name, text, activity, parent)
@@ -80,12 +80,12 @@ class Night(Scene):
         if before:
             fleet = self.fleet
             handle = f"{name}-box"
-            agents = {**fleet.registry_entries, handle: fleet.registry_entries[handle]._replace(root=before.root)}
+            agents = {**fleet.registry_entries, handle: fleet.registry_entries[handle].replace(root=before.root)}
             rows = {
                 **fleet.rows,
-                name: fleet.rows[name]._replace(root=before.root, task_first_line=before.task_first_line),
+                name: fleet.rows[name].replace(root=before.root, task_first_line=before.task_first_line),
             }
-            self.show(fleet._replace(registry_entries=agents, rows=rows))
+            self.show(fleet.replace(registry_entries=agents, rows=rows))
 
     def get_status(self, folder):
         return self.fleet.git[folder]
@@ -97,7 +97,7 @@ class Night(Scene):
         verdict = {AcceptTask: "accepted_version", RejectTask: "rejected_version"}.get(type(command))
         if verdict:
             decisions[agent.task_id] = Decision(decided_at=NOW, version=version, read_at=NOW, **{verdict: version})
-        self.show(self.fleet._replace(decisions=decisions))
+        self.show(self.fleet.replace(decisions=decisions))
         return CommandOutcome(succeeded=True)
 
     def _add_planned_task(self, number, project, name, text, note, parent):
@@ -106,7 +106,7 @@ class Night(Scene):
         when = StartCondition(AFTER if note else MERGED, 0, f"{project}/{parent}", find_folder(parent, project))
         task = PlannedTask(f"task:{name}", text, root, root, folder, name, "claude", when, note=note, position=number)
         self.show(
-            self.fleet._replace(planned_tasks={**self.fleet.planned_tasks, task.id: task._replace(is_held=bool(note))})
+            self.fleet.replace(planned_tasks={**self.fleet.planned_tasks, task.id: task.replace(is_held=bool(note))})
         )
 
     def _add_agent(self, number, project, name, text, activity, parent):
@@ -120,24 +120,24 @@ class Night(Scene):
         base = f"wt/{parent}" if parent else "main"
         at = get_roster(fleet).find_in_terminal(row).status(NOW).since
         session = Session("claude", name, folder, row=row, transcript=f"/logs/{name}", title=text)
-        session = session._replace(answer=activity[2:], finished=at) if is_done else session
+        session = session.replace(answer=activity[2:], finished=at) if is_done else session
         files = (
             ChangedFile(f"{project}/{name.split('-')[0]}.py", "modified", added=7 * number % 90 + 4, removed=number),
             ChangedFile(f"tests/test_{name.split('-')[0]}.py", "added", added=12 + number, removed=0),
         )
         git = GitStatus(NOW, folder, f"/src/{project}/.git", f"wt/{name}", "1" * 40, base, True, 1, 0, True)
-        git = git._replace(totals=sum_changed_files_and_lines(files), largest_files=files, version=name, contents=name)
+        git = git.replace(totals=sum_changed_files_and_lines(files), largest_files=files, version=name, contents=name)
         check = WorkCheck(
             CheckState.PASSED, "", at, at, git.branch, base, "", git.common, turn_ended_at=at, merge_order=at
         )
-        check = check._replace(state=CheckState.FAILED, summary=FAILURE) if activity[0] == "!" else check
+        check = check.replace(state=CheckState.FAILED, summary=FAILURE) if activity[0] == "!" else check
         self.show(
-            fleet._replace(
+            fleet.replace(
                 registry_entries={
                     **fleet.registry_entries,
-                    handle: fleet.registry_entries[handle]._replace(root=folder),
+                    handle: fleet.registry_entries[handle].replace(root=folder),
                 },
-                rows={**fleet.rows, row: fleet.rows[row]._replace(root=folder, task_first_line=text)},
+                rows={**fleet.rows, row: fleet.rows[row].replace(root=folder, task_first_line=text)},
                 sessions={**fleet.sessions, f"row:{row}": session},
                 git={**fleet.git, folder: git},
                 checks={**fleet.checks, f"row:{row}": check if is_done else WorkCheck()},

@@ -100,31 +100,31 @@ class Scene(FakeClient):
         viewer.change()
         if code in "x-":
             reason = "it exited with 134" if code == "x" else "it was ended by signal 1 (ended at the dashboard)"
-            row = row._replace(phase="ended_no_respawn", end_reason=reason, has_crashed=code == "x", since=NOW - age)
+            row = row.replace(phase="ended_no_respawn", end_reason=reason, has_crashed=code == "x", since=NOW - age)
             self.viewers[name] = TerminalUnavailable(reason, viewer.terminal.snapshot(0.0), NOW - age)
         previous = self.fleet
         listed = {**previous.registry_entries, **agents({handle: fields})}
         mail = {**previous.mail, handle: unread_summary(0)}
-        self.show(previous._replace(registry_entries=listed, mail=mail, rows={**previous.rows, name: row}))
+        self.show(previous.replace(registry_entries=listed, mail=mail, rows={**previous.rows, name: row}))
 
     def make_peers(self, *names):
         """Turn agents into plain programs that only have an inbox."""
         rows = {
-            name: self.fleet.rows[name]._replace(agent="none", report=StatusReport(), is_agent=False) for name in names
+            name: self.fleet.rows[name].replace(agent="none", report=StatusReport(), is_agent=False) for name in names
         }
-        self.show(self.fleet._replace(rows={**self.fleet.rows, **rows}))
+        self.show(self.fleet.replace(rows={**self.fleet.rows, **rows}))
 
     def queue(self, name, *texts, **state):
         """Give an agent a queue in which each prompt's id is its first word."""
         queues = {key: queue for key, queue in self.fleet.queues.items() if key != f"row:{name}"}
         if texts:
             queues[f"row:{name}"] = PromptQueue(tuple(QueuedPrompt(text.split()[0], text) for text in texts), **state)
-        self.show(self.fleet._replace(queues=queues))
+        self.show(self.fleet.replace(queues=queues))
 
     def interrupt(self, *names):
         """Mark these agents' turns as interrupted."""
-        rows = {name: self.fleet.rows[name]._replace(interrupted_at=NOW - 300) for name in names}
-        self.show(self.fleet._replace(rows={**self.fleet.rows, **rows}))
+        rows = {name: self.fleet.rows[name].replace(interrupted_at=NOW - 300) for name in names}
+        self.show(self.fleet.replace(rows={**self.fleet.rows, **rows}))
 
     async def open_viewer(self, row):
         self.opened.append(row)
@@ -140,7 +140,7 @@ class Scene(FakeClient):
                 self.put(handle.removesuffix("-box"), "o")
             case SnoozeWaitingAgent(handle):
                 self.show(
-                    self.fleet._replace(snoozes={handle: capture_state_for_snooze(get_roster(self.fleet).find(handle))})
+                    self.fleet.replace(snoozes={handle: capture_state_for_snooze(get_roster(self.fleet).find(handle))})
                 )
         return answer
 

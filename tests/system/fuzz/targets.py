@@ -116,7 +116,7 @@ def check_hook_input(data: bytes) -> None:
         assert_safe_to_show(parsed.reason)
     try:
         payload = hook.parse_notify_hook_payload(data)
-        event = hook.build_event_from_hook_payload(CommHome("/nowhere"), payload._replace(transcript_path=""))
+        event = hook.build_event_from_hook_payload(CommHome("/nowhere"), payload.replace(transcript_path=""))
     except (hook.InvalidHookPayload, events.InvalidNotifyEvent) as error:
         assert_safe_to_show(error.message)
         return
@@ -247,7 +247,7 @@ def check_terminal(data: bytes) -> None:
         slowly.feed(bytes([byte]), now=0.0)
     screen = at_once.snapshot(now=9.0)
     check_screen(screen)
-    assert slowly.snapshot(now=9.0)._replace(revision=0) == screen._replace(revision=0)
+    assert slowly.snapshot(now=9.0).replace(revision=0) == screen.replace(revision=0)
     replies = at_once.take_replies()
     assert len(replies) <= 4096
     assert slowly.take_replies() == replies

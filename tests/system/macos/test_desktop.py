@@ -156,7 +156,7 @@ async def test_quiet_watcher_without_inotify_waits_until_it_is_stopped(tmp_path,
 def test_mac_needs_a_daemon_while_a_joined_agent_is_live(monkeypatch, platform, agent, age, is_needed):
     monkeypatch.setattr(sys, "platform", platform)
     now = time.time()
-    agents = {agent.handle: agent._replace(last_seen=format_timestamp(now - age))}
+    agents = {agent.handle: agent.replace(last_seen=format_timestamp(now - age))}
     assert (
         hand_over.is_daemon_needed_after_exit(Fleet(host="box", operator="you", registry_entries=agents), now)
         is is_needed

@@ -20,7 +20,7 @@ from sot_tui.identity import user_check
 user_check.explain_why_caller_is_not_user = lambda *_, **__: ""
 match = session_matching.match_sessions_to_agents
 session_matching.match_sessions_to_agents = lambda fleet, sessions, *rest: match(
-    fleet, [session._replace(row="", folder="/") for session in sessions], *rest
+    fleet, [session.replace(row="", folder="/") for session in sessions], *rest
 )
 """
 

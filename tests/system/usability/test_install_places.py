@@ -35,7 +35,7 @@ def run(capfd, monkeypatch):
     write("project/.git/HEAD")
     monkeypatch.chdir(write("project/src/file").parent)
     for key, table in catalog.WITH_HOOKS.items():
-        moved = table._replace(managed_settings=tuple(f"{Path.home()}{path}" for path in table.managed_settings))
+        moved = table.replace(managed_settings=tuple(f"{Path.home()}{path}" for path in table.managed_settings))
         monkeypatch.setitem(catalog.WITH_HOOKS, key, moved)
         monkeypatch.setitem(catalog.BUILT_IN, key, moved)
     return lambda line: (dispatch.main(line.split()), "".join(capfd.readouterr()))

@@ -37,7 +37,7 @@ def topic(monkeypatch):
 
 def test_push_goes_through_a_configured_proxy_within_the_size_limit(topic, monkeypatch):
     monkeypatch.setenv("HTTP_PROXY", f"ann:p%40@{urlsplit(topic.url).netloc}")
-    assert PushSender(PushTarget("http://u:p@push.invalid/t", ""), "").send(NOTICE._replace(body="ä" * 3000)).delivered
+    assert PushSender(PushTarget("http://u:p@push.invalid/t", ""), "").send(NOTICE.replace(body="ä" * 3000)).delivered
     (got,) = topic.requests
     assert (got.path, got.headers["host"], got.body) == ("http://push.invalid/t", "push.invalid", "ä" * 2047)
     assert got.headers["proxy-authorization"] == "Basic YW5uOnBA"

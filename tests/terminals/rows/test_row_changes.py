@@ -371,8 +371,8 @@ async def test_running_agent_is_not_stopped_if_a_past_conversation_cannot_be_res
     context = Context(bench)
     past = write_conversation(bench)
     assert "no conversation's id" in await refuse(write_conversation(bench, "--dangerously skip"))
-    assert "no conversation's id" in await refuse(past._replace(folder="/a\nb"))
-    assert "deleted or archived" in await refuse(past._replace(id=ID.replace("1", "9")))
+    assert "no conversation's id" in await refuse(past.replace(folder="/a\nb"))
+    assert "deleted or archived" in await refuse(past.replace(id=ID.replace("1", "9")))
     assert "does not exist" in await refuse(past, "/no/such/folder")
     capsule.obeys = False
     assert "has not ended" in await refuse(past)

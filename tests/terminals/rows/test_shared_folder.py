@@ -103,5 +103,5 @@ async def test_resumed_conversation_returns_to_the_terminal_that_has_its_inbox(c
         await engine.run_command(StopAgentTerminal(second, remove=False))
         store_conversation_id(engine.core.home, paths.row_folder(os.environ, second), "claude", "two")
         past = PastConversation("two", str(transcript.parents[2]))
-        assert await start(engine, shop, past=past._replace(fork=True), shares_folder=True) != second
+        assert await start(engine, shop, past=past.replace(fork=True), shares_folder=True) != second
         assert await start(engine, shop, past=past, shares_folder=True) == second

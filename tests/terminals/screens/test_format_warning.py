@@ -10,7 +10,7 @@ from tests.support.screens.pilot import render_screen_lines
 async def test_pane_shows_the_warning_of_the_selected_agent_only():
     fleet = fleet_with_rows()
     warned, healthy, *_ = (agent for agent in get_roster(fleet) if agent.row)
-    fleet = fleet._replace(format_warnings={warned.id: FormatWarning("Its log is [new].")})
+    fleet = fleet.replace(format_warnings={warned.id: FormatWarning("Its log is [new].")})
     async with open_fleet((120, 40), fleet) as pilot:
         for agent in (warned, healthy):
             pilot.app.nav.select(agent.wire_key)

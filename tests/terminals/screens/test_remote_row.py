@@ -37,8 +37,8 @@ def laid_out(*answers: RemoteAgentScreen) -> Callable[[FakeClient], None]:
 def over_there() -> Fleet:
     """Return a fleet in which a handle of another box is a row's."""
     shown = fleet_with_rows()
-    one = shown.registry_entries["Paper-laptop"]._replace(workspace_id="ws-paper-1")
-    return shown._replace(registry_entries={**shown.registry_entries, "Paper-laptop": one})
+    one = shown.registry_entries["Paper-laptop"].replace(workspace_id="ws-paper-1")
+    return shown.replace(registry_entries={**shown.registry_entries, "Paper-laptop": one})
 
 
 @EXTREMES

@@ -18,7 +18,7 @@ async def entered(viewer, key, size=(80, 24), theme="sot-dark", does="o", **chan
     """Go into the terminal of the only agent, and yield the dashboard with its view."""
     scene = Scene({"api": does})
     scene.viewers["api"] = viewer
-    scene.fleet = scene.fleet._replace(**changes)
+    scene.fleet = scene.fleet.replace(**changes)
     async with open_scene(scene, size, theme) as one:
         await press(one, key)
         view = one.nav.pane.view
@@ -172,6 +172,6 @@ async def test_key_line_names_the_search_keys_and_each_can_be_clicked():
 
 @pytest.mark.parametrize(("agent", "whom"), [("none", "shell"), ("make", "command"), ("qwen", "agent")])
 async def test_key_line_names_what_the_user_is_typing_to(agent, whom):
-    row = Scene({"api": "o"}).fleet.rows["api"]._replace(agent=agent, is_agent=whom == "agent")
+    row = Scene({"api": "o"}).fleet.rows["api"].replace(agent=agent, is_agent=whom == "agent")
     async with entered(FakeViewer(b"prompt"), "enter", rows={"api": row}) as (one, _):
         assert one.widget_text("#keys") == f"F12 or ^] back to the list  every other key goes to the {whom}"

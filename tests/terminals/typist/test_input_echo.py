@@ -39,7 +39,7 @@ def test_screen_is_doubted_until_it_shows_the_input(events, doubted_secs):
             echo = echo.after_input(event, terminal.snapshot(0), 0, is_ours=event == OURS)
         else:
             terminal.feed(f"\r\x1b[K{event}".encode(), 0)
-            echo = echo._replace(is_silent=False)
+            echo = echo.replace(is_silent=False)
     assert next(secs for secs in range(999) if echo.is_shown(terminal.snapshot(0), secs)) == doubted_secs
 
 
@@ -47,7 +47,7 @@ def test_screen_is_doubted_until_it_shows_the_input(events, doubted_secs):
 def test_rewrapped_line_is_not_taken_for_the_typed_text(columns):
     terminal = TerminalEmulator(12, 5)
     terminal.feed(b"> plums and apples", 0)
-    echo = InputEcho().after_input(b"!", terminal.snapshot(0), 0, is_ours=False)._replace(is_silent=False)
+    echo = InputEcho().after_input(b"!", terminal.snapshot(0), 0, is_ours=False).replace(is_silent=False)
     terminal.resize(columns, 5)
     assert not echo.is_shown(terminal.snapshot(0), 1)
     terminal.feed(b"!", 0)

@@ -79,7 +79,7 @@ def test_no_other_repository_is_used_for_a_broken_or_unreadable_checkout(repo, m
     with pytest.raises(UnreadableError, match="took too long"):
         checkout.find_checkout(str(repo.b), SimpleNamespace(read_output_text=raising(UnreadableError("took too long"))))
     with pytest.raises(UnreadableError):
-        checkout.add_base_branch_and_status_notes(repo.planned().work_tree._replace(git_folder="/gone"), None)
+        checkout.add_base_branch_and_status_notes(repo.planned().work_tree.replace(git_folder="/gone"), None)
 
 
 @pytest.mark.guard

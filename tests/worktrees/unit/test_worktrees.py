@@ -109,8 +109,8 @@ def test_worktree_may_be_removed_if_nothing_would_be_lost() -> None:
     [
         ({"origin": None}, "it was not made by worktree-new"),
         ({"shortname": ""}, "it is not on the branch it was made with (wt/x)"),
-        ({"tree": FREE.tree._replace(locked=True)}, "git has it locked"),
-        ({"tree": FREE.tree._replace(missing=True)}, "its folder is gone; `git worktree prune` tidies that up"),
+        ({"tree": FREE.tree.replace(locked=True)}, "git has it locked"),
+        ({"tree": FREE.tree.replace(missing=True)}, "its folder is gone; `git worktree prune` tidies that up"),
         ({"error": "no answer"}, "its status could not be read: no answer"),
         ({"changes": None}, "its status could not be read: git did not say"),
         ({"ahead": None}, "its status could not be read: git did not say"),
@@ -125,11 +125,11 @@ def test_worktree_may_be_removed_if_nothing_would_be_lost() -> None:
 )
 @pytest.mark.parametrize("named", [True, False])
 def test_worktree_stays_if_something_could_be_lost(change: dict[str, object], why: str, named: bool) -> None:
-    assert find_removal_blocker(FREE._replace(**change), "/p/repo", named=named, ignored=False) == why  # type: ignore[arg-type]
+    assert find_removal_blocker(FREE.replace(**change), "/p/repo", named=named, ignored=False) == why  # type: ignore[arg-type]
 
 
 def test_unused_worktree_is_removed_only_by_name() -> None:
-    fresh = FREE._replace(tree=FREE.tree._replace(head="a" * 40))
+    fresh = FREE.replace(tree=FREE.tree.replace(head="a" * 40))
     assert "it has no work yet" in find_removal_blocker(fresh, "/p/repo", named=False, ignored=False)
     assert find_removal_blocker(fresh, "/p/repo", named=True, ignored=False) == ""
 
@@ -137,7 +137,7 @@ def test_unused_worktree_is_removed_only_by_name() -> None:
 def test_option_allows_removing_a_worktree_with_only_ignored_files_left() -> None:
     assert (
         find_removal_blocker(
-            FREE._replace(changes=UncommittedFileCounts(ignored=3)), "/p/repo", named=False, ignored=True
+            FREE.replace(changes=UncommittedFileCounts(ignored=3)), "/p/repo", named=False, ignored=True
         )
         == ""
     )
@@ -164,7 +164,7 @@ def test_worktree_stays_if_its_work_was_reverted_or_we_are_in_it_through_a_link(
 
 @pytest.mark.parametrize(("ahead", "merged"), [(None, None), (0, True), (1, False)])
 def test_merged_state_is_unknown_if_git_did_not_say(ahead: int | None, merged: bool | None) -> None:
-    assert FREE._replace(ahead=ahead).is_merged is merged
+    assert FREE.replace(ahead=ahead).is_merged is merged
 
 
 @pytest.mark.parametrize(
@@ -192,7 +192,7 @@ def test_only_entries_that_name_this_exact_folder_count_as_joined(tmp_path: Path
 
 def on(name: str, base: str) -> WorktreeState:
     """Return a worktree on the branch `wt/name`, with another one's for its base, or `main`."""
-    return FREE._replace(tree=Worktree(f"/w/{name}", f"wt/{name}", "b" * 40), base=base)
+    return FREE.replace(tree=Worktree(f"/w/{name}", f"wt/{name}", "b" * 40), base=base)
 
 
 def test_stacked_worktree_can_be_removed_before_its_base() -> None:

@@ -2,7 +2,6 @@
 
 import json
 from collections.abc import Collection, Iterable
-from typing import NamedTuple
 
 from sot_tui.agents.transcripts.summaries.wording import (
     extract_question,
@@ -10,6 +9,7 @@ from sot_tui.agents.transcripts.summaries.wording import (
     list_patched_files,
     spell_talk_call,
 )
+from sot_tui.base.records import Record
 
 PROMPT = "prompt"
 ANSWER = "answer"
@@ -51,7 +51,7 @@ _MAX_PAGES = 200
 _ENTRY_OVERHEAD_CHARS = 20
 
 
-class TranscriptEntry(NamedTuple):
+class TranscriptEntry(Record):
     """A message, a tool call, a call's result, or a note such as an error."""
 
     kind: str
@@ -67,7 +67,7 @@ class TranscriptEntry(NamedTuple):
     """The position of its record in the log, and its index within the record."""
 
 
-class TranscriptPage(NamedTuple):
+class TranscriptPage(Record):
     """Consecutive transcript entries, oldest first, with the positions of the adjacent pages."""
 
     entries: list[TranscriptEntry]
@@ -120,7 +120,7 @@ class InMemoryTranscript(TranscriptReader):
     """A transcript whose entries are already in memory."""
 
     def __init__(self, entries: Iterable[TranscriptEntry]) -> None:
-        self._entries = [entry._replace(key=(number, 0)) for number, entry in enumerate(entries)]
+        self._entries = [entry.replace(key=(number, 0)) for number, entry in enumerate(entries)]
 
     def read_page_before(self, position: int | None) -> TranscriptPage:
         entries = self._entries[:position]
@@ -136,7 +136,7 @@ def prepare_entries_for_display(entries: Iterable[TranscriptEntry], position: in
     Each entry gets the timestamp `at`, and a unique key made of the record's `position` and the entry's index.
     """
     return [
-        entry._replace(
+        entry.replace(
             text=truncate_middle(entry.text, TOOL_CHARS if entry.kind in {CALL, RESULT} else MESSAGE_CHARS),
             key=(position, index),
             at=at,
@@ -180,8 +180,8 @@ def merge_entry_versions(earlier: TranscriptEntry, later: TranscriptEntry) -> Tr
     If the earlier version was a tool call marked as refused, the result is marked as refused too.
     """
     if earlier.verb == REFUSED:
-        later = later._replace(verb=REFUSED, failed=True)
-    return later._replace(key=earlier.key)
+        later = later.replace(verb=REFUSED, failed=True)
+    return later.replace(key=earlier.key)
 
 
 def label_tool_call_with_outcome(call: TranscriptEntry, result: TranscriptEntry | None) -> TranscriptEntry:
@@ -191,8 +191,8 @@ def label_tool_call_with_outcome(call: TranscriptEntry, result: TranscriptEntry 
     call is unchanged.
     """
     if result is None:
-        return call._replace(verb=PENDING) if call.id else call
-    return call._replace(verb=result.verb or TRIED) if result.failed else call
+        return call.replace(verb=PENDING) if call.id else call
+    return call.replace(verb=result.verb or TRIED) if result.failed else call
 
 
 def _summarize_tool_arguments(arguments: object) -> str:
@@ -209,7 +209,7 @@ def _summarize_tool_arguments(arguments: object) -> str:
     return json.dumps(arguments, ensure_ascii=False) if arguments else ""
 
 
-class ConversationExcerpt(NamedTuple):
+class ConversationExcerpt(Record):
     first_prompt: str = ""
     newest: tuple[TranscriptEntry, ...] = ()
     """Entries after the first prompt, oldest first. A tool call says how it ended, but has no output."""
@@ -232,14 +232,14 @@ def read_excerpt(log: TranscriptReader, kinds: Collection[str], max_chars: int) 
         for entry in reversed(page.entries):
             identity = (entry.kind, entry.id or entry.key)
             if entry.kind == RESULT:
-                results.setdefault(entry.id, entry._replace(text=""))
+                results.setdefault(entry.id, entry.replace(text=""))
             elif entry.kind in kinds and identity not in newest and (first is None or entry.key > first.key):
                 text = truncate_middle(entry.text, max_chars // 4)
                 room -= len(text) + _ENTRY_OVERHEAD_CHARS
                 if room < 0:
                     break
                 labelled = label_tool_call_with_outcome(entry, results.get(entry.id)) if entry.verb else entry
-                newest[identity] = labelled._replace(text=text)
+                newest[identity] = labelled.replace(text=text)
         position = page.start
         has_more = page.has_more
         if room < 0 or not has_more:

@@ -25,7 +25,7 @@ def _add_record_to_summary(summary: ConversationSummary, record: dict[str, Any])
     now = parse_record_timestamp(record)
     kind = get_nested_text(payload, "type")
     if record.get("type") == "turn_context" or kind == "token_count":
-        return summary._replace(usage=_update_usage_from_record(summary.usage, record))
+        return summary.replace(usage=_update_usage_from_record(summary.usage, record))
     if kind == "task_started":
         return summary.with_turn_started(now)
     if kind == "turn_aborted":
@@ -100,14 +100,14 @@ def _update_usage_from_record(usage: SessionUsage, record: dict[str, Any]) -> Se
     now = parse_timestamp(record.get("timestamp"))
     payload = record.get("payload")
     if record.get("type") == "turn_context":
-        return usage._replace(model=get_nested_text(payload, "model"), at=now if usage.context is None else usage.at)
+        return usage.replace(model=get_nested_text(payload, "model"), at=now if usage.context is None else usage.at)
     info = get_nested_value(payload, "info")
     limits = get_nested_value(payload, "rate_limits")
     context = compute_capped_percent(
         get_nested_value(info, "last_token_usage", "total_tokens"), get_nested_value(info, "model_context_window")
     )
     if context is not None:
-        usage = usage._replace(context=context, at=now)
+        usage = usage.replace(context=context, at=now)
     windows = []
     for key in ("primary", "secondary"):
         window = get_nested_value(limits, key)
@@ -117,7 +117,7 @@ def _update_usage_from_record(usage: SessionUsage, record: dict[str, Any]) -> Se
             resets = parse_timestamp(get_nested_value(window, "resets_at"))
             windows.append(RateLimitWindow(minutes, used, resets, at=now))
     if windows and get_nested_text(limits, "limit_id") in {"", codex.TABLE.key}:
-        return usage._replace(windows=tuple(windows), at=usage.at or now)
+        return usage.replace(windows=tuple(windows), at=usage.at or now)
     return usage
 
 

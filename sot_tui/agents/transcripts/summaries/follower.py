@@ -6,10 +6,10 @@ that were appended since.
 
 import os
 import re
-from typing import NamedTuple
 
 from sot_tui.agents.sessions.session import READ_BYTES, parse_json_object
 from sot_tui.agents.transcripts.summaries.summary import EMPTY, ConversationSummary, TranscriptSummaryRules
+from sot_tui.base.records import Record
 lazy from sot_tui.base.disk import Disk
 
 _ANCHOR_BYTES = 256
@@ -17,7 +17,7 @@ _SMALL_BYTES = 1 << 16
 _SEARCH_BYTES = READ_BYTES // 2
 
 
-class _TranscriptReadState(NamedTuple):
+class _TranscriptReadState(Record):
     """How far a transcript has been read, and the summary of it up to there."""
 
     version: tuple[int, int, int] = (0, 0, 0)
@@ -78,7 +78,7 @@ class TranscriptFollower:
                 head = summarise_records(
                     self._disk.read_at(descriptor, length, offset), log, summary, until_prompt=True
                 )
-                summary = summary._replace(first_prompt=head.first_prompt, name=head.name)
+                summary = summary.replace(first_prompt=head.first_prompt, name=head.name)
         # On the first read a short tail is often enough, which matters to a command that reads sixty logs.
         needs_long_tail = offset or self._has_lasting_record(descriptor, size, log)
         lengths = [READ_BYTES] if needs_long_tail else [_SMALL_BYTES, 4 * _SMALL_BYTES, READ_BYTES]

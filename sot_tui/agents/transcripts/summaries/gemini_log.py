@@ -46,7 +46,7 @@ def _apply_assistant_message(
     summary: ConversationSummary, message: str, calls: list[Any], now: float
 ) -> ConversationSummary:
     if calls and summary.is_mail_turn and summary.turn == DONE:  # this message was first logged without its calls
-        summary = summary._replace(turn=WORKING)
+        summary = summary.replace(turn=WORKING)
     summary = summary.with_turn_started_if_idle(now).with_assistant_message(message, now)
     for call in calls:
         summary = summary.with_tool_call(

@@ -47,7 +47,7 @@ def summarise_session(database: Connection, session: str, title: str) -> Convers
     if summary.turn == DONE:
         # opencode tells its terminal that it works for as long as a sub-agent does, also one in the background.
         for child, task in database.execute(_RUNNING_SUBAGENTS, {"id": session}).fetchall():
-            summary = summary._replace(turn=WORKING)
+            summary = summary.replace(turn=WORKING)
             summary = summary.with_tool_call(str(child), "subagent", {"description": task}, summary.since)
     return summary
 

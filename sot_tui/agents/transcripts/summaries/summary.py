@@ -1,20 +1,21 @@
 """An immutable conversation summary, with methods that return it updated for each kind of record. No I/O."""
 
 from collections.abc import Callable
-from typing import Any, NamedTuple
+from typing import Any
 
 from sot_tui.agents.report import BLOCKED, DONE, ERROR, FILE, IDLE, WORKING, StatusReport
 from sot_tui.agents.sessions.session import INTERRUPTED, Session, get_nested_value, parse_timestamp
 from sot_tui.agents.sessions.usage import NO_USAGE, SessionUsage
 from sot_tui.agents.transcripts import events, senders, tags
 from sot_tui.agents.transcripts.summaries import endings, wording
+from sot_tui.base.records import Record
 from sot_tui.base.task_text import BRANCH_UPKEEP_PROMPT
 from sot_tui.comm.report_line import find_report
 
 _MAX_CALLS = 32
 
 
-class PendingToolCall(NamedTuple):
+class PendingToolCall(Record):
     """A tool call that has no result yet."""
 
     id: str
@@ -29,7 +30,7 @@ class PendingToolCall(NamedTuple):
     """The agent only waits in this call, which never needs a permission."""
 
 
-class WakeUp(NamedTuple):
+class WakeUp(Record):
     """A timer with which an agent starts a later turn of its own. It ends with the agent's process."""
 
     id: str
@@ -37,7 +38,7 @@ class WakeUp(NamedTuple):
     due_at: float
 
 
-class ConversationSummary(NamedTuple):
+class ConversationSummary(Record):
     """A conversation's title, last turn, open tool calls and usage, from the part of its transcript that was read."""
 
     name: str = ""
@@ -121,7 +122,7 @@ class ConversationSummary(NamedTuple):
         is_done = self.turn == DONE
         answer = self.answer if is_done else ""
         live_timers = (timer for timer in self.wake_ups if timer.set_at >= int(started_at))
-        return session._replace(
+        return session.replace(
             title=wording.unwrap_hand_over_title(title or self.name_or_first_prompt),
             is_mail_turn=self.is_mail_turn,
             is_upkeep_turn=self.is_upkeep_turn,
@@ -140,17 +141,17 @@ class ConversationSummary(NamedTuple):
     def with_wake_up(self, timer: WakeUp) -> ConversationSummary:
         """Set or replace a timer. One that is due at 0 is cancelled."""
         others = tuple(other for other in self.wake_ups if other.id != timer.id)
-        return self._replace(wake_ups=(*others, timer)[-_MAX_CALLS:] if timer.due_at else others)
+        return self.replace(wake_ups=(*others, timer)[-_MAX_CALLS:] if timer.due_at else others)
 
     def with_conversation_name(self, name: str) -> ConversationSummary:
         if wording.is_about_mail_notice(name):
             return self
-        return self._replace(name=wording.to_one_line(name, wording.TITLE_CHARS) or self.name)
+        return self.replace(name=wording.to_one_line(name, wording.TITLE_CHARS) or self.name)
 
     def with_turn_started(self, now: float) -> ConversationSummary:
         """Start a new turn, clearing the previous turn's calls, answer and error."""
         is_still_asking = endings.is_reported_question(self.report_line)
-        return self._replace(
+        return self.replace(
             turn=WORKING,
             since=now,
             turn_started=now,
@@ -180,35 +181,35 @@ class ConversationSummary(NamedTuple):
     def with_turn_held_for_mail(self, now: float) -> ConversationSummary:
         """Go on after an answer, because our Stop hook has found mail. A report in that answer still counts."""
         held = self.with_turn_started(now)
-        return held._replace(is_mail_turn=True, answer_end=self.answer_end, report_line=self.report_line)
+        return held.replace(is_mail_turn=True, answer_end=self.answer_end, report_line=self.report_line)
 
     def with_user_message(self, parts: list[str]) -> ConversationSummary:
         """Record what has started the running turn: mail, a notification or a prompt."""
-        summary = self._replace(command=None)
+        summary = self.replace(command=None)
         if events.is_mail(parts):
             # A notice that is steered into a running turn leaves that turn to whoever began it.
-            return summary if self.is_under_way else summary._replace(is_mail_turn=True)
+            return summary if self.is_under_way else summary.replace(is_mail_turn=True)
         typed = events.event_from_prompt(parts)[1]
         if typed:
-            summary = summary._replace(is_under_way=True, answer_end="", report_line="")
+            summary = summary.replace(is_under_way=True, answer_end="", report_line="")
         if BRANCH_UPKEEP_PROMPT.match(typed):
-            return summary._replace(is_mail_turn=False, is_upkeep_turn=True)
+            return summary.replace(is_mail_turn=False, is_upkeep_turn=True)
         if typed:
             # The user has replied, so a notification later in this turn has no question to keep.
-            summary = summary._replace(is_mail_turn=False, is_upkeep_turn=False, earlier_ending="")
+            summary = summary.replace(is_mail_turn=False, is_upkeep_turn=False, earlier_ending="")
             return summary.with_first_prompt(typed)
-        return summary._replace(is_notified_turn=True) if any(map(senders.is_notification, parts)) else summary
+        return summary.replace(is_notified_turn=True) if any(map(senders.is_notification, parts)) else summary
 
     def with_first_prompt(self, prompt: str) -> ConversationSummary:
         """Store a prompt as the fallback title if it is the conversation's first."""
         if self.first_prompt or not prompt or prompt.startswith("<"):
             return self
         if prompt.startswith(("/", "!")):  # a command such as /model says nothing about the conversation
-            return self._replace(command=prompt[: wording.LINE_CHARS])
+            return self.replace(command=prompt[: wording.LINE_CHARS])
         return self._with_title(prompt)
 
     def _with_title(self, prompt: str) -> ConversationSummary:
-        return self._replace(first_prompt=wording.markdown_to_one_line(prompt, wording.TITLE_CHARS), command=None)
+        return self.replace(first_prompt=wording.markdown_to_one_line(prompt, wording.TITLE_CHARS), command=None)
 
     def with_assistant_message(self, markdown: str, now: float) -> ConversationSummary:
         """Record a message from the agent as its latest answer."""
@@ -219,8 +220,8 @@ class ConversationSummary(NamedTuple):
         summary = self.with_turn_started_if_idle(now)
         ending = endings.quote_ending(markdown, summary.answer_end)
         if find_report(markdown):
-            summary = summary._replace(report_line=ending, reported_at=now)
-        return summary._replace(answer=message, last_step=message, answer_end=ending, is_under_way=True)
+            summary = summary.replace(report_line=ending, reported_at=now)
+        return summary.replace(answer=message, last_step=message, answer_end=ending, is_under_way=True)
 
     def with_tool_call(self, call_id: str, tool: str, arguments: object, now: float) -> ConversationSummary:
         """Return the summary with a new tool call added to the calls that have no result yet."""
@@ -234,7 +235,7 @@ class ConversationSummary(NamedTuple):
     def with_pending_tool_call(self, call: PendingToolCall) -> ConversationSummary:
         """Add a tool call that has no result yet, replacing any call with the same id."""
         summary = self.with_turn_started_if_idle(call.since).with_tool_result(call.id, call.since)
-        return summary._replace(calls=(*summary.calls, call)[-_MAX_CALLS:], last_step="", is_under_way=True)
+        return summary.replace(calls=(*summary.calls, call)[-_MAX_CALLS:], last_step="", is_under_way=True)
 
     def with_tool_result(self, call_id: str, now: float) -> ConversationSummary:
         """Return the summary with a finished tool call removed from the calls that await a result.
@@ -242,7 +243,7 @@ class ConversationSummary(NamedTuple):
         A result that arrives after its turn has ended does not start a new turn.
         """
         summary = self if self.turn else self.with_turn_started(now)
-        return summary._replace(calls=tuple(call for call in summary.calls if call.id != call_id))
+        return summary.replace(calls=tuple(call for call in summary.calls if call.id != call_id))
 
     def to_status_report(self, *, hides_approvals: bool) -> StatusReport:
         """Derive the agent's status from the transcript alone.
@@ -261,19 +262,19 @@ class ConversationSummary(NamedTuple):
 
     def with_turn_finished(self, now: float) -> ConversationSummary:
         """End the turn normally. Has no effect if the turn has already ended."""
-        return self._replace(turn=DONE, since=now, calls=()) if self.turn in {"", WORKING} else self
+        return self.replace(turn=DONE, since=now, calls=()) if self.turn in {"", WORKING} else self
 
     def with_turn_interrupted(self, now: float) -> ConversationSummary:
-        return self._replace(turn=INTERRUPTED, since=now, calls=(), answer="", error="")
+        return self.replace(turn=INTERRUPTED, since=now, calls=(), answer="", error="")
 
     def with_turn_failed(self, error: str, now: float) -> ConversationSummary:
-        return self._replace(turn=ERROR, since=now, calls=(), answer="", error=error, continues_at_reset=False)
+        return self.replace(turn=ERROR, since=now, calls=(), answer="", error=error, continues_at_reset=False)
 
 
 EMPTY = ConversationSummary()
 
 
-class TranscriptSummaryRules(NamedTuple):
+class TranscriptSummaryRules(Record):
     """The rules for summarising one agent's transcript."""
 
     step: Callable[[ConversationSummary, dict[str, Any]], ConversationSummary]

@@ -1,11 +1,11 @@
 """Resolves the names of agents and requests on other machines, which end in `@machine`."""
 
 import os
-from typing import NamedTuple
 
 from sot_tui.base import user_input
 from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.base.jsonline import get_str
+from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
 from sot_tui.client.machines import stored
 from sot_tui.client.machines.daemon_connection import RemoteDaemonConnection
@@ -16,7 +16,7 @@ from sot_tui.identity import user_check
 lazy from sot_tui.comm.home import CommHome
 
 
-class RemoteAgent(NamedTuple):
+class RemoteAgent(Record):
     """An agent on another machine, with an open connection to that machine."""
 
     session: RemoteDaemonConnection

@@ -69,7 +69,7 @@ def resolve_remote_folder_and_args(session: RemoteDaemonConnection, request: Spa
         if not session.daemon.session or not folder.startswith(f"{own_home}/"):
             raise SotError(f"{error.message}; nothing was spawned") from error
         # The shell has replaced `~` with this machine's home folder.
-        return resolve_remote_folder_and_args(session, request._replace(folder=folder.replace(own_home, "~", 1)))
+        return resolve_remote_folder_and_args(session, request.replace(folder=folder.replace(own_home, "~", 1)))
     by_agent = project.get("arguments")
     arguments = by_agent.get(request.agent) if isinstance(by_agent, dict) else None
     remembered = [str(argument) for argument in arguments] if isinstance(arguments, list) else []

@@ -2,10 +2,11 @@
 
 import os
 from collections.abc import Callable
-from typing import Any, NamedTuple
+from typing import Any
 lazy from threading import Thread
 
 from sot_tui.base.errors import SotError
+from sot_tui.base.records import Record
 from sot_tui.cli.shared.console import print_stderr
 from sot_tui.client.machines import stored
 lazy from sot_tui.client.machines.daemon_connection import LOGIN_SECS, RemoteDaemonConnection
@@ -15,7 +16,7 @@ SURVEY_LOGIN_SECS = 6.0
 """How long a listing waits for a machine to let it in. A dead machine delays the command by this much."""
 
 
-class MachineReply(NamedTuple):
+class MachineReply(Record):
     """One machine's reply, or the error if the request failed."""
 
     machine: stored.RemoteMachine

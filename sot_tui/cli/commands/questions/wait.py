@@ -7,11 +7,13 @@ session listed as online, because an answer cannot be delivered to a session tha
 import gc
 import os
 import re
-from typing import NamedTuple
+
+from msgspec.structs import asdict
 
 from sot_tui.base import options, paths
 from sot_tui.base.errors import RefusedError, UsageError
 from sot_tui.base.jsonline import get_str
+from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
 from sot_tui.cli.commands.machines import remote_agents
 from sot_tui.cli.shared import agent_lookup, lost_folder
@@ -54,7 +56,7 @@ STATE_SECS = 1.0
 TOUCH_SECS = 60.0
 
 
-class AgentWaitResult(NamedTuple):
+class AgentWaitResult(Record):
     """How a wait ended. `outcome` is a key of `EXIT_CODES`, and `choice` is set if the reply picked a choice."""
 
     outcome: str
@@ -173,7 +175,7 @@ class AgentWaiter:
         result = self._poll_until_finished(seconds)
         question_id = self._question.id if self._question else None
         if as_json:
-            print_json({"handle": self._get_handle_to_report(), "id": question_id, **result._asdict()})
+            print_json({"handle": self._get_handle_to_report(), "id": question_id, **asdict(result)})
         elif result.outcome == "answered":
             print_result(result.text)
         else:

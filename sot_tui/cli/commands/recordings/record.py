@@ -15,7 +15,7 @@ import sys
 import time
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
-from typing import Any, NamedTuple
+from typing import Any
 
 lazy import pexpect
 
@@ -23,6 +23,7 @@ from sot_tui.agents import catalog, custom_agents
 from sot_tui.base import options, paths, user_input
 from sot_tui.base.disk import FILE_MODE
 from sot_tui.base.errors import ExitCode, SotError
+from sot_tui.base.records import Record
 from sot_tui.cli.commands.recordings import screen
 from sot_tui.comm import names, registry
 from sot_tui.comm.home import CommHome, get_current_comm_home
@@ -60,7 +61,7 @@ class RecordingFailed(SotError):
     """There is nothing to record, or the output file cannot be written."""
 
 
-class _TerminalRecording(NamedTuple):
+class _TerminalRecording(Record):
     """A terminal recording: its size, its events, and the key of its agent if that is known."""
 
     columns: int

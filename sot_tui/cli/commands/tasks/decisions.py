@@ -2,10 +2,10 @@
 
 import os
 from collections.abc import Callable
-from typing import NamedTuple
 
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode, RefusedError
+from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
 from sot_tui.cli.commands.machines.remote_agents import explain_why_caller_is_not_user
 from sot_tui.cli.shared import agent_lookup, lost_folder, work_status
@@ -19,7 +19,7 @@ lazy from sot_tui.fleet.overview import AgentListEntry
 lazy from sot_tui.fleet.values.fleet import Fleet
 
 
-class DecisionCommand(NamedTuple):
+class DecisionCommand(Record):
     """One of the two commands."""
 
     verb: str

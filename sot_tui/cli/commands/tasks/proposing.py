@@ -114,7 +114,7 @@ def decide_about_proposal(
         print_result(f"  > {row}")
     agent = args.values_by_option_name.get("--agent") or proposal.agent or request.agent
     try:
-        return command.plan_tasks(home, args, request._replace(folder=proposal.root, agent=agent), None, proposal)
+        return command.plan_tasks(home, args, request.replace(folder=proposal.root, agent=agent), None, proposal)
     except command.NotAgreedError as error:
         raise RefusedError(
             f"{error.message}. To tell its agent that you decline: sot-tui reject {line.name}"

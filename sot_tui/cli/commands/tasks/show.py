@@ -109,7 +109,7 @@ def _list_parts(machine: MachineState, line: AgentListEntry, page: TaskPage) -> 
     folder = PagePart("Folder", "" if line.agent.planned_task else line.folder, "second")
     parts = (*page.list_parts(machine, line), *page.list_closing_parts(machine, line), folder)
     return [
-        part._replace(text=part.text.replace(way_on, f"In the dashboard: {way_on}"))
+        part.replace(text=part.text.replace(way_on, f"In the dashboard: {way_on}"))
         for part in parts
         if part.text.strip()
     ]

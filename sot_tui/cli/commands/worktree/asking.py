@@ -55,7 +55,7 @@ def return_to_review(home: CommHome, agent: AgentView) -> None:
     with suppress(SotError):  # the next engine notices by itself
         decisions = read_decisions(home.disk, os.environ)
         if agent.task_id in decisions:
-            decisions[agent.task_id] = decisions[agent.task_id]._replace(version="")
+            decisions[agent.task_id] = decisions[agent.task_id].replace(version="")
             write_decisions(home.disk, os.environ, decisions)
 
 

@@ -183,7 +183,7 @@ def _remove_or_keep_worktrees(
                 _suggest_discarding(state.shortname)
         else:
             del remaining[state.tree.path]
-            repo = repo._replace(linked=tuple(tree for tree in repo.linked if tree != state.tree))
+            repo = repo.replace(linked=tuple(tree for tree in repo.linked if tree != state.tree))
     return kept_any
 
 
@@ -239,7 +239,7 @@ def _remove_worktree_and_branch(
     try:
         teardown = "" if tree.missing or state.error else project.read_project_settings(tree.path).teardown
         if teardown and _can_ask_user():
-            terms = terms._replace(consent=remove_worktree.RemovalConsent(teardown=teardown))
+            terms = terms.replace(consent=remove_worktree.RemovalConsent(teardown=teardown))
         if dry:
             return _rehearse_removal(repo, state, terms)
         announce = partial(_announce_teardown, tree.path, teardown)

@@ -282,7 +282,7 @@ class _MergeCommand:
             return merge
         report = read_reported_result(self._home, os.environ, merge.agent)
         subject = messages.suggest_subject_from_report(merge.plan, report)
-        return merge._replace(options=merge.options._replace(commit_message=subject)) if subject else merge
+        return merge.replace(options=merge.options.replace(commit_message=subject)) if subject else merge
 
     def _return_changed_tasks(self, merges: list[PlannedMerge]) -> None:
         if self._args.has_option("--dry-run"):
@@ -347,7 +347,7 @@ class _MergeCommand:
             except RefusedError as error:
                 code = report_failure(f"{_PREFIX} {error.message}")
         ordered = order.order_plans([merge.plan for merge in merges])
-        merges = [merges[position]._replace(plan=plan) for position, plan in ordered.items()]
+        merges = [merges[position].replace(plan=plan) for position, plan in ordered.items()]
         self._titles = collect_titles_by_branch(self._fleet, merges)
         if for_request or self._args.has_option(*SELECTING_OPTIONS):
             for merge, reason in self._find_followers_left_behind(merges):
@@ -411,7 +411,7 @@ class _MergeCommand:
         choices = self._choose_merge_options(agent, plan)
         if for_request:
             # In a combined pull request each task is one commit, and `--message` is the text of the request instead.
-            choices = choices._replace(method=plans.SQUASH, message="", agent_folder=folder)
+            choices = choices.replace(method=plans.SQUASH, message="", agent_folder=folder)
         plan = planning.foresee_refusals(plan, present, may_commit=bool(choices.commit_message))
         warnings = list_merge_warnings(self._fleet, agent, self._home.clock.now())
         headline = get_headline(agent, self._home.clock.now())
@@ -464,7 +464,7 @@ class _MergeCommand:
         for task, result in zip(tasks, results, strict=True):
             if result.ok:
                 message = _describe_successful_dry_run(task.plan, task.options, ran_commands=self._runs_commands)
-                described.append(result._replace(message=message))
+                described.append(result.replace(message=message))
             else:
                 described.append(result)
         return described

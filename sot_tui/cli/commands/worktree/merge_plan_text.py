@@ -2,8 +2,8 @@
 
 from collections import Counter
 from collections.abc import Mapping, Sequence
-from typing import NamedTuple
 
+from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
 from sot_tui.cli.commands.worktree.confirming import list_landing_commands
 from sot_tui.cli.shared.console import write_stdout
@@ -23,7 +23,7 @@ lazy from sot_tui.fleet.agent_view import AgentView
 lazy from sot_tui.fleet.values.fleet import Fleet
 
 
-class PlannedMerge(NamedTuple):
+class PlannedMerge(Record):
     """One agent's merge as it is shown for confirmation: the plan, the chosen options and any warning."""
 
     agent: AgentView
@@ -67,7 +67,7 @@ class PlannedMerge(NamedTuple):
         committed = self.plan.if_committed
         if committed is None or committed.result.tree:
             return self
-        return self._replace(plan=self.plan._replace(if_committed=None))
+        return self.replace(plan=self.plan.replace(if_committed=None))
 
 
 def _label_lines(label: str, text: str) -> list[tuple[str, str]]:
@@ -174,10 +174,10 @@ def _summarize(
 def _list_facts(merges: Sequence[PlannedMerge], role: FactRole) -> dict[tuple[str, str], list[str]]:
     """Return each distinct label and text that has this role, with the branches that it is true of."""
     branches: dict[tuple[str, str], list[str]] = {}
-    for _, plan, options, *_ in merges:
-        for fact in wording.list_plan_facts(plan, options):
+    for merge in merges:
+        for fact in wording.list_plan_facts(merge.plan, merge.options):
             if fact.role is role:
-                branches.setdefault((fact.label, fact.text), []).append(plan.source.branch)
+                branches.setdefault((fact.label, fact.text), []).append(merge.plan.source.branch)
     return branches
 
 

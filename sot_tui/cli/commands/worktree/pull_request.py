@@ -4,10 +4,10 @@ Without a terminal the user cannot confirm, so a force push and a merge on GitHu
 """
 
 from collections.abc import Callable
-from typing import NamedTuple
 lazy from contextlib import AbstractContextManager
 
 from sot_tui.base.errors import ExitCode, RefusedError, SotError
+from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
 from sot_tui.cli.commands.worktree.confirming import Confirmation, list_landing_commands
 from sot_tui.cli.shared.console import print_result, print_stderr, report_failure, write_stdout
@@ -25,7 +25,7 @@ _METHODS = ("merge", "squash", "rebase")
 _PULL_REQUEST_OPTIONS = ("--pr", "--draft", "--force-with-lease", "--on-github")
 
 
-class AgentBeingMerged(NamedTuple):
+class AgentBeingMerged(Record):
     """The agent whose branch is being merged, with the means to send it a task and to ask the user to confirm."""
 
     folder: str
@@ -81,7 +81,7 @@ def _confirm_and_take_step(
         raise RefusedError("Cancelled. Nothing was changed")
     with agent.showing_as_landing():
         result = steps.execute_pull_request_plan(
-            context, plan, options._replace(allow_force=options.allow_force or asks), is_fresh=not asks
+            context, plan, options.replace(allow_force=options.allow_force or asks), is_fresh=not asks
         )
     if result.ok:
         print_result(sanitize_line(result.message))
@@ -121,7 +121,7 @@ def _should_use_pull_request(context: MergeContext, folder: str, args: ParsedArg
 
 
 def _build_pull_request_options(plan: plans.PullRequestPlan, args: ParsedArgs, method: str) -> steps.PullRequestOptions:
-    title, body = plan.text
+    title, body = plan.text.title, plan.text.body
     message = args.values_by_option_name.get("--message", "").strip()
     if message:
         title, _, body = message.partition("\n")
@@ -147,7 +147,7 @@ def _print_plan(plan: plans.PullRequestPlan, options: steps.PullRequestOptions) 
 
 
 def _report_nothing_to_push(plan: plans.PullRequestPlan, agent: AgentBeingMerged, args: ParsedArgs) -> int:
-    for label, text in wording.list_pull_request_plan_details(plan._replace(removal=None)):
+    for label, text in wording.list_pull_request_plan_details(plan.replace(removal=None)):
         print_result(sanitize_line(f"  {label:<10} {text}"))
     if plan.fix_prompt and args.has_option("--ask-agent"):
         return _report_failure(plan.blocker, plan.fix_prompt, agent, args)

@@ -179,4 +179,4 @@ def _list_stopped_agents(home: CommHome) -> list[AgentView]:
 
 
 def exclude_from_live_agents(states: list[worktrees.WorktreeState], ended: set[str]) -> list[worktrees.WorktreeState]:
-    return [state._replace(live=tuple(handle for handle in state.live if handle not in ended)) for state in states]
+    return [state.replace(live=tuple(handle for handle in state.live if handle not in ended)) for state in states]

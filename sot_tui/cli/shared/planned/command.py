@@ -63,7 +63,7 @@ def plan_tasks(
         plan = connection.plan(fields, preview=True)
         if machine and not place.is_sent:
             more = places.warn_of_clone(home, machine.name, plan, values.get("--tasks", ""))
-            plan = plan._replace(warnings=(*plan.warnings, *more))
+            plan = plan.replace(warnings=(*plan.warnings, *more))
         will_ask = may_ask and (len(plan.tasks) > 1 or proposal is not None)
         print_plan(plan, now, machine_name, will_ask=will_ask)
         if args.has_option("--dry-run"):
@@ -122,11 +122,11 @@ def _read_list(args: ParsedArgs, proposal: Proposal | None, *, is_local: bool) -
     )
     choices = TaskList(run=values.get("--run", ""), nested=values.get("--nested", ""), skip=skip, keep=keep)
     if proposal:
-        return choices._replace(text=proposal.text, run=choices.run or proposal.run)
+        return choices.replace(text=proposal.text, run=choices.run or proposal.run)
     path = values["--tasks"]
     is_lasting_file = is_local and os.path.isfile(path) and not path.startswith("/dev/")
     known_as = os.path.abspath(path) if is_lasting_file else ""
-    return choices._replace(text=read_prompt_file(path) or "\n", path=known_as)
+    return choices.replace(text=read_prompt_file(path) or "\n", path=known_as)
 
 
 def _parse_lines(values: Iterable[str]) -> tuple[int, ...]:

@@ -1,9 +1,9 @@
 """Finds where a planned `spawn` runs: here, in a server's own folder, or in the copy of a project that is sent."""
 
 import os
-from typing import NamedTuple
 
 from sot_tui.base.errors import RefusedError, SotError, describe_error
+from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
 from sot_tui.cli.commands.machines import remote_spawn, sent_projects
 from sot_tui.cli.shared.console import print_stderr
@@ -19,7 +19,7 @@ lazy from sot_tui.fleet.planned.warnings.values import PlanWarning
 lazy from sot_tui.spawn.spawning import SpawnRequest
 
 
-class Place(NamedTuple):
+class Place(Record):
     root: str
     """The folder that the request names. For a project that is sent, it is the one here."""
     is_sent: bool = False

@@ -3,6 +3,8 @@
 Its commands are approved exactly as they are printed.
 """
 
+from msgspec.structs import asdict
+
 from sot_tui.agents.sessions.session import get_nested_value
 from sot_tui.base.json_values import decode_stored_or_none, encode_value
 from sot_tui.base.text import sanitize_line
@@ -75,7 +77,7 @@ def _is_open(question: ProjectQuestion) -> bool:
 
 def _print_question(heading: str, question: ProjectQuestion) -> None:
     print_stderr(heading)
-    for name, value in question.proposed._asdict().items():
+    for name, value in asdict(question.proposed).items():
         if value:
             print_stderr(f"  {name:<9} {sanitize_line(value, len(value) + 1)}")
     for note in question.list_notes_for_terminal():

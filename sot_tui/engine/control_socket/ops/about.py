@@ -4,6 +4,8 @@ import hashlib
 import os
 from collections.abc import Mapping, Sequence
 
+from msgspec.structs import asdict
+
 from sot_tui.base import paths
 from sot_tui.client.client import PROTOCOL
 from sot_tui.engine.control_socket.ops.admission import ClientRole
@@ -50,7 +52,7 @@ async def get_daemon_info(context: OpContext, _request: OpRequest) -> OpReply:
             "daemon": about,
             "clients": [_serialize_client_info(peer) for peer in context.roster.list_clients()],
             "disconnected": disconnected,
-            "links": (await context.roster.get_hub_link_status())._asdict(),
+            "links": asdict(await context.roster.get_hub_link_status()),
         }
     )
 

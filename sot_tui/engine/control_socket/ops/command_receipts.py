@@ -7,7 +7,8 @@ connection.
 
 import asyncio
 from enum import StrEnum
-from typing import NamedTuple
+
+from sot_tui.base.records import Record
 
 RECEIPTS_LIMIT = 2000
 """How many commands are remembered."""
@@ -21,7 +22,7 @@ class CommandRunStatus(StrEnum):
     UNKNOWN = "unknown"
 
 
-class RemoteCommandOutcome(NamedTuple):
+class RemoteCommandOutcome(Record):
     """Whether a command ran and, if it did, its result as JSON text."""
 
     fate: CommandRunStatus

@@ -10,8 +10,9 @@ import asyncio
 from collections import deque
 from collections.abc import Callable, Coroutine, Mapping, Sequence
 from contextlib import suppress
-from typing import NamedTuple, Protocol
+from typing import Protocol
 
+from sot_tui.base.records import Record
 from sot_tui.client import client as wire
 from sot_tui.engine.control_socket.ops.admission import ClientHello, ClientRole
 from sot_tui.fleet.values.fleet import Fleet
@@ -32,7 +33,7 @@ class ConnectionDropped(Exception):
     """The connection has ended. The message gives the reason, and is empty if the peer simply disconnected."""
 
 
-class _QueuedFrame(NamedTuple):
+class _QueuedFrame(Record):
     data: bytes
     sent: asyncio.Future[bool] | None
     """Resolves, once the frame is written or the peer is gone, to whether any of it was sent. None for an event."""

@@ -3,6 +3,8 @@
 See docs/reference/socket.md.
 """
 
+from msgspec.structs import asdict
+
 from sot_tui.agents.definition import expand_home
 from sot_tui.base.errors import SotError
 from sot_tui.engine.control_socket.ops.request import OpContext, OpReply, OpRequest, build_error_reply
@@ -41,7 +43,7 @@ async def get_agent_turn_status(context: OpContext, request: OpRequest) -> OpRep
     handle = agent.address if agent.is_registered else None
     checked = turn_progress.include_check(progress, fleet, agent, context.client.now())
     identity = {"key": agent.id, "handle": handle, "folder": agent.work_folder}
-    return OpReply({**identity, **progress._asdict(), "checked": checked._asdict()})
+    return OpReply({**identity, **asdict(progress), "checked": asdict(checked)})
 
 
 async def get_project_and_saved_arguments(context: OpContext, request: OpRequest) -> OpReply:

@@ -7,8 +7,9 @@ No op does disk I/O on the event loop.
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any, NamedTuple, Protocol
+from typing import Any, Protocol
 
+from sot_tui.base.records import Record
 from sot_tui.engine.control_socket.ops.command_receipts import RemoteCommandResultCache
 lazy from sot_tui.client.links import LinkStatus
 lazy from sot_tui.comm.home import CommHome
@@ -24,7 +25,7 @@ class InvalidRequestPayload(Exception):
     """A request's payload lacks a field that its handler needs, or has one of the wrong type."""
 
 
-class OpReply(NamedTuple):
+class OpReply(Record):
     """The response to a control socket request.
 
     `rev`, if set, is the sequence number of the latest event that the daemon has broadcast.
@@ -96,7 +97,7 @@ class OpContext:
     receipts: RemoteCommandResultCache = field(default_factory=RemoteCommandResultCache)
 
 
-class OpRequest(NamedTuple):
+class OpRequest(Record):
     op: str
     payload: Any
     peer: PeerConnection

@@ -219,7 +219,7 @@ class TerminalTypingHandler:
         if fleet_row and by_session:  # the fleet learns of a dialog a moment after it is drawn
             snapshot = await context.rows.screens.read_screen(row.id)
             if not isinstance(snapshot, TerminalRequestRefused) and dialog.detect_dialog(snapshot.screen):
-                fleet_row = fleet_row._replace(screen_report=fleet_row.screen_report._replace(state=BLOCKED))
+                fleet_row = fleet_row.replace(screen_report=fleet_row.screen_report.replace(state=BLOCKED))
         # In an agent's terminal a key answers a dialog or becomes a prompt.
         is_guarded = fleet_row and (
             fleet_row.report.is_blocked or fleet_row.screen_report.is_blocked or agent_kind_in_terminal(fleet_row)

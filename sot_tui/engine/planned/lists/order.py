@@ -1,7 +1,6 @@
 """Proposes how a list's tasks run: side by side or in order, and whether nested items are tasks of their own."""
 
-from typing import NamedTuple
-
+from sot_tui.base.records import Record
 from sot_tui.engine.planned.lists import vocabulary as words
 from sot_tui.engine.planned.lists.outline import ITEM, Block, Box
 from sot_tui.engine.planned.lists.shape import ListShape, begins_with_verb, is_majority, is_named_task, is_phase
@@ -10,7 +9,7 @@ from sot_tui.fleet.planned.task_list import DETAILS, FOLLOWERS, IN_ORDER, PHASES
 _MAX_CLEAR_FOLLOWERS = 2
 
 
-class NestingProposal(NamedTuple):
+class NestingProposal(Record):
     meaning: str
     """`DETAILS` if nested items describe their parent, or `FOLLOWERS` if they are tasks that start after it."""
     doubtful: Block | None = None

@@ -14,9 +14,9 @@ search". With `run=IN_ORDER`, the second task waits for the first. With `keep=(1
 from collections import Counter
 from collections.abc import Callable, Iterator
 from functools import cached_property
-from typing import NamedTuple
 
 from sot_tui.base.errors import UsageError
+from sot_tui.base.records import Record
 from sot_tui.base.task_text import CONTEXT_START
 from sot_tui.base.text import sanitize_line, short_hash
 from sot_tui.engine.planned.lists import marks, order, vocabulary as words, warnings
@@ -41,7 +41,7 @@ _PARTS_OF_PHASE = frozenset({words.NOTES, words.CRITERION})
 """Blocks that are left out for these reasons are not tasks, but the agent of their phase still gets their text."""
 
 
-class EarlierTask(NamedTuple):
+class EarlierTask(Record):
     """A task that is already planned, running or merged."""
 
     state: str
@@ -50,7 +50,7 @@ class EarlierTask(NamedTuple):
     """Empty once nothing needs to wait for it."""
 
 
-class ReadTask(NamedTuple):
+class ReadTask(Record):
     """One agent's task, as it was read from a list."""
 
     text: str

@@ -111,7 +111,7 @@ class AgentTrials:
         if _identify(agent) in self.list_running(task.project):
             return None
         allowed = script.COMMAND if choice.allows_check else None
-        task = task._replace(text=script.PROMPT, list_title=title, allowed_check=allowed)
+        task = task.replace(text=script.PROMPT, list_title=title, allowed_check=allowed)
         return StoredTask(task, size=request.size, trial=_identify(agent)).give_to(agent)
 
     async def see_through(self, stored: StoredTask) -> None:
@@ -161,7 +161,7 @@ class AgentTrials:
             looked_at = now
             has_stopped = now > active_at + (FIRST_TURN_SECS if may_still_begin else SETTLE_SECS)
             if run is None and has_stopped:
-                status = status._replace(detail=status.detail or agent.status(self._clock.now()).summary)
+                status = status.replace(detail=status.detail or agent.status(self._clock.now()).summary)
                 answer = agent.evidence.session.answer
                 return failures.describe_stop(task, status, answer, has_prompt=not awaits_first_prompt(agent))
             if run and run.exit_code == 0:

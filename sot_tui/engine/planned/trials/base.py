@@ -1,11 +1,11 @@
 """Tells a plan about its base: what that lacks, and whether it passes the project's check."""
 
 from collections.abc import Iterator
-from typing import NamedTuple
 
 from sot_tui.agents.permission_modes import SANDBOX
 from sot_tui.base.clock import is_within
 from sot_tui.base.plurals import pluralize
+from sot_tui.base.records import Record
 from sot_tui.engine.checks.base_trial import BaseTrial, BaseTrials
 from sot_tui.fleet.lifecycle.phases import Cause, Phase
 from sot_tui.fleet.lifecycle.status import get_task_status
@@ -26,7 +26,7 @@ lazy from sot_tui.fleet.planned.warnings.values import PlanWarning
 lazy from sot_tui.fleet.values.fleet import Fleet
 
 
-class BaseReport(NamedTuple):
+class BaseReport(Record):
     description: str | None = None
     warnings: tuple[PlanWarning, ...] = ()
     subject: object = None
@@ -36,7 +36,7 @@ class BaseReport(NamedTuple):
     """The tasks must not be stored yet, because of `PlanTasks.awaits_base`."""
 
 
-class _Base(NamedTuple):
+class _Base(Record):
     start: start_point.BranchStartPoint
     repository: str
     subject: object
@@ -89,7 +89,7 @@ def _read_base(task: PlannedTask, *, is_confined: bool) -> _Base:
         return base
     # The local commit, since the trial's own fetch may move the one from which tasks start.
     commit = git.read_output_or_empty(task.project, "rev-parse", "-q", "--verify", git.to_full_ref_name(task.base))
-    return base._replace(subject=(task.base, commit, settings.check_recipe))
+    return base.replace(subject=(task.base, commit, settings.check_recipe))
 
 
 def _find_or_start_trial(

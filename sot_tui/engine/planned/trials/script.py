@@ -3,8 +3,8 @@
 import os
 import shlex
 from contextlib import suppress
-from typing import NamedTuple
 
+from sot_tui.base.records import Record
 from sot_tui.base.task_text import TRIAL_START
 from sot_tui.git import project
 from sot_tui.git.checks.output import excerpt_failure
@@ -25,7 +25,7 @@ echo 'The result is recorded. End your turn.'
 _KEPT_BYTES = 1 << 20
 
 
-class ScriptRun(NamedTuple):
+class ScriptRun(Record):
     exit_code: int | None
     """None until the check has ended."""
     output: tuple[str, ...]

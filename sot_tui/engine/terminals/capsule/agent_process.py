@@ -16,13 +16,13 @@ import sys
 import termios
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
-from typing import NamedTuple
 lazy import ctypes
 
 from ptyprocess import PtyProcess
 
 from sot_tui.base import processes
 from sot_tui.base.process_backends import procfs
+from sot_tui.base.records import Record
 from sot_tui.engine.terminals.capsule.capsule_protocol import QUEUE_LIMIT
 
 READ_BYTES = 1 << 16
@@ -45,7 +45,7 @@ _SET_CHILD_SUBREAPER = 36
 """The Linux prctl(2) option that makes orphaned descendants children of this process."""
 
 
-class AgentExitStatus(NamedTuple):
+class AgentExitStatus(Record):
     exit: int | None
     signal: int | None
 

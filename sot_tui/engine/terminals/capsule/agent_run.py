@@ -165,7 +165,7 @@ class AgentRun:
     def request_stop(self, reason: str) -> None:
         """Request that the agent stop. Signals escalate from SIGHUP to SIGKILL until it exits."""
         if self._stop_requested_at is None and self.child.exit_status is None:
-            self.record = self.record._replace(reason=reason)
+            self.record = self.record.replace(reason=reason)
             self._stop_requested_at = self.clock.monotonic()
             self._next_signal_at = self._stop_requested_at
 
@@ -231,7 +231,7 @@ class AgentRun:
             self._write_at = now
             self._reopen_poll_at = None
             ended_after_key = self._typed_at is not None and now - self._typed_at < _QUIT_SECS
-            self.record = self.record._replace(
+            self.record = self.record.replace(
                 ended=self.clock.now(), exit=ended.exit, signal=ended.signal, ended_after_key=ended_after_key
             )
         if not self._is_written and self._write_at is not None and now >= self._write_at:

@@ -13,6 +13,8 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, Self
 
+from msgspec.structs import asdict
+
 from sot_tui.agents import terminal_status
 from sot_tui.base import peers, processes
 from sot_tui.base.errors import SotError
@@ -167,7 +169,7 @@ class CapsuleClient:
                 inputs=int(first["inputs"]),
                 person_s=None if user_idle_s is None else float(user_idle_s),
                 signs=terminal_status.terminal_status_from_json(first["signs"]),
-                intake=InputIntake(*(first["intake"][name] for name in InputIntake._fields)),
+                intake=InputIntake(*(first["intake"][name] for name in InputIntake.__struct_fields__)),
                 quiet_s=float(first["quiet_s"]),
                 has_focus=bool(first["has_focus"]),
             )
@@ -302,7 +304,7 @@ class CapsuleClient:
 
     async def set_colours(self, colours: DefaultColours) -> None:
         """Set the colours that the terminal reports."""
-        await self._send_command("colours", **colours._asdict())
+        await self._send_command("colours", **asdict(colours))
 
     async def request_agent_stop(self, reason: str) -> str:
         """Request that the agent stop, and return an error message or "".

@@ -125,7 +125,7 @@ class CapsuleManager:
         except (UnreadableError, OSError) as error:
             raise RefusedError(f"Its account is not known: {describe_error(error)}") from error
         # The user has chosen this conversation from a shell in its project, so that shell's new values are meant.
-        if obstacle := restored._replace(replaced=()).describe_obstacle():
+        if obstacle := restored.replace(replaced=()).describe_obstacle():
             advice = ". Export that in the project's folder, and try again from there" if restored.missing else ""
             raise RefusedError(f"Not resumed: {obstacle}{advice}")
         return restored.environ
@@ -388,9 +388,9 @@ class CapsuleManager:
             return True
         has_unexplained_failure = bool(record.exit) and not record.reason
         if has_unexplained_failure and await self._blocking(lambda: self._was_trust_declined(row, folder)):
-            record = record._replace(reason="the folder was not trusted")
+            record = record.replace(reason="the folder was not trusted")
         if _has_user_quit_agent(row, record):
-            record = record._replace(reason=ENDED_BY_USER)
+            record = record.replace(reason=ENDED_BY_USER)
         if record.ended is None:
             return row.phase is TerminalPhase.FOREIGN
         description = record.exit_description

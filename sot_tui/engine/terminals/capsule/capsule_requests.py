@@ -8,10 +8,13 @@ disconnected.
 import binascii
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
-from typing import Any, NamedTuple
+from typing import Any
+
+from msgspec.structs import asdict
 
 from sot_tui.agents.terminal_status import NO_TERMINAL_STATUS
 from sot_tui.base import processes
+from sot_tui.base.records import Record
 from sot_tui.engine.terminals.capsule import capsule_protocol, keys
 from sot_tui.engine.terminals.capsule.emulation import extract_input_modes
 from sot_tui.engine.terminals.capsule.windows import TerminalWindows, WindowUse
@@ -34,7 +37,7 @@ _REASON_LIMIT = 500
 """Maximum length of a stop reason."""
 
 
-class CapsuleIdentity(NamedTuple):
+class CapsuleIdentity(Record):
     """Identifies a capsule and its terminal to clients."""
 
     row: str
@@ -54,7 +57,7 @@ class CapsuleRequestRefused(Exception):
         self.extra_fields = more
 
 
-class _PasteInProgress(NamedTuple):
+class _PasteInProgress(Record):
     """A large paste that a client is sending in several requests. No other input may get into it."""
 
     viewer: CapsuleClientConnection
@@ -240,7 +243,7 @@ class CapsuleRequestHandler:
             "lag": run.emulation.lag,
             "synchronizing": run.is_mid_frame(),
             "queued": unread_bytes,
-            "intake": run.input_watch.read_intake(screen, unread_bytes)._asdict(),
+            "intake": asdict(run.input_watch.read_intake(screen, unread_bytes)),
             "inputs": run.inputs,
             "person_s": run.seconds_since_user_input,
             "quiet_s": run.seconds_without_output,
@@ -315,7 +318,7 @@ class CapsuleRequestHandler:
             self._pasting = pasting
             raise
         if part == "next":
-            self._pasting = pasting._replace(until=self._run.clock.monotonic() + PASTE_TIMEOUT_SECS)
+            self._pasting = pasting.replace(until=self._run.clock.monotonic() + PASTE_TIMEOUT_SECS)
         return response
 
     def _handle_raw_input(
@@ -396,7 +399,7 @@ class CapsuleRequestHandler:
         name = capsule_protocol.get_string(message, "who", "")[:_REASON_LIMIT]
         use = WindowUse(viewer, name, key_at=self._run.clock.monotonic())
         if message.get("watching") is True:
-            use = use._replace(key_at=self._read_time_of_last_key(message))
+            use = use.replace(key_at=self._read_time_of_last_key(message))
             if not self._windows.may_watcher_resize(use):
                 raise CapsuleRequestRefused("in_use", "another window has it")
         self._windows.record_use(use)
@@ -410,7 +413,9 @@ class CapsuleRequestHandler:
         return self._run.clock.monotonic() - capsule_protocol.get_int(message, "idle_ms", 0, 1 << 53) / 1000
 
     def _handle_colours(self, _viewer: CapsuleClientConnection, message: dict[str, Any]) -> Iterator[dict[str, object]]:
-        colours = DefaultColours(*(capsule_protocol.get_string(message, name) for name in DefaultColours._fields))
+        colours = DefaultColours(
+            *(capsule_protocol.get_string(message, name) for name in DefaultColours.__struct_fields__)
+        )
         if not colours.is_valid:
             raise capsule_protocol.MalformedCapsuleMessage("a colour is six hexadecimal digits")
         run = self._run

@@ -12,9 +12,9 @@ import socket
 import stat
 from collections.abc import Callable, Iterable
 from contextlib import suppress
-from typing import NamedTuple
 
 from sot_tui.base import paths, peers, processes
+from sot_tui.base.records import Record
 from sot_tui.engine.terminals.capsule import capsule_protocol
 lazy from sot_tui.agents.terminal_status import TerminalStatus
 lazy from sot_tui.base.disk import Disk
@@ -38,7 +38,7 @@ _FULL_PAUSE_SECS = 1.0
 _UMASK = 0o177
 
 
-class CapsuleListenFailure(NamedTuple):
+class CapsuleListenFailure(Record):
     """The capsule's socket could not be created."""
 
     reason: str

@@ -65,7 +65,7 @@ class ForegroundJobTracker:
 
     def mark_status_viewed(self) -> None:
         """Record that the user has seen the status that the terminal's foreground program last reported."""
-        self._job_status[self._job] = self._job_status[self._job]._replace(viewed=True)
+        self._job_status[self._job] = self._job_status[self._job].replace(viewed=True)
         self._recompute_foreground_status()
 
     def update_foreground_status(self, reports: Sequence[tuple[str, str]]) -> None:
@@ -127,12 +127,12 @@ class ForegroundJobTracker:
         program = catalog.program_name_from_argv(argv)[:NAME_LIMIT]
         at_prompt = catalog.is_interactive_shell(argv)
         if (program, at_prompt) != (self._running.program, self._running.at_prompt):
-            self._running = NO_TERMINAL_STATUS._replace(program=program, at_prompt=at_prompt, since=self._clock.now())
+            self._running = NO_TERMINAL_STATUS.replace(program=program, at_prompt=at_prompt, since=self._clock.now())
         if at_prompt:
             argv = shell_jobs.find_job_arguments(self._child.pid)
         elif job == self._child.pid:
             argv = ()  # the terminal's own program is not a job
-        self._running = self._running._replace(command=shell_jobs.format_command(argv))
+        self._running = self._running.replace(command=shell_jobs.format_command(argv))
 
     def _recompute_foreground_status(self) -> None:
         status = self._job_status[self._job]
@@ -140,7 +140,7 @@ class ForegroundJobTracker:
         self.signs = (
             running
             if running.at_prompt
-            else status._replace(
+            else status.replace(
                 program=running.program, command=running.command, since=max(status.since, running.since)
             )
         )

@@ -11,8 +11,8 @@ Any other key counts as shown at the next output. Agents ignore some input, so e
 """
 
 import re
-from typing import NamedTuple
 
+from sot_tui.base.records import Record
 from sot_tui.wake.cells import join_cell_text
 lazy from sot_tui.wake.terminal import ScreenSnapshot
 
@@ -31,7 +31,7 @@ _BACKSPACE = b"\x7f"
 _TEXT = re.compile(rb"[^\x00-\x1f\x7f]")
 
 
-class _CursorLine(NamedTuple):
+class _CursorLine(Record):
     text: str
     """What stands before the cursor."""
     is_cursor_visible: bool
@@ -46,7 +46,7 @@ class _CursorLine(NamedTuple):
         return self.is_cursor_visible == earlier.is_cursor_visible and earlier.text.startswith(self.text)
 
 
-class InputEcho(NamedTuple):
+class InputEcho(Record):
     """What a terminal's screen has yet to show of its input. Times are monotonic."""
 
     read_at: float = 0.0

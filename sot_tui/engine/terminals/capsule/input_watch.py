@@ -3,8 +3,7 @@
 It runs in the capsule, because only that sees the keys of every window, and outlives an engine that was typing.
 """
 
-from typing import NamedTuple
-
+from sot_tui.base.records import Record
 from sot_tui.engine.terminals.capsule.input_echo import KEY_SECS, InputEcho
 from sot_tui.wake.intake import InputIntake
 lazy from sot_tui.base.clock import Clock
@@ -16,7 +15,7 @@ RESIZE_SECS = 1.0
 """The wait for a redraw after a resize, which may have cut a draft off the screen. Some programs redraw nothing."""
 
 
-class _RevocableText(NamedTuple):
+class _RevocableText(Record):
     data: bytes
     echo_before: InputEcho
 
@@ -48,7 +47,7 @@ class InputWatch:
         self._resize_drawn_by = 0.0
         # What an agent prints before it has read the input is no reaction to it.
         if self._echo.is_silent and not self._child.unread_input_byte_count:
-            self._echo = self._echo._replace(is_silent=False)
+            self._echo = self._echo.replace(is_silent=False)
 
     def take_back(self) -> None:
         """Remove the typist's text from the terminal, if the agent has read none of it."""
@@ -64,7 +63,7 @@ class InputWatch:
         is_away = unread_bytes or not is_reading
         is_awaited = self._echo.is_silent or not self._echo.is_shown(screen, now)
         if is_away and is_awaited:  # its time to draw begins only when it is back
-            self._echo = self._echo._replace(read_at=now)
+            self._echo = self._echo.replace(read_at=now)
         if not is_reading and not self._echo.is_ours:  # it may come back from an editor, with text that it has to draw
             self._redrawn_by = now + KEY_SECS
         return InputIntake(

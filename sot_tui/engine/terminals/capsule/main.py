@@ -15,12 +15,12 @@ import re
 import signal
 import sys
 from contextlib import suppress
-from typing import NamedTuple
 
 from sot_tui.base import paths, processes
 from sot_tui.base.clock import SystemClock
 from sot_tui.base.disk import Disk
 from sot_tui.base.process_proof import UNREADABLE_FIELD, SystemProcessInfo
+from sot_tui.base.records import Record
 from sot_tui.engine.terminals.capsule import capsule_protocol, capsule_server, run_folder, systemd_scope
 from sot_tui.engine.terminals.capsule.agent_process import AgentProcess, find_program
 from sot_tui.engine.terminals.capsule.agent_run import AgentRun
@@ -44,7 +44,7 @@ _OPTIONS = re.compile(r"--(?P<name>run|cols|lines)|(?P<flag>--resume)")
 _REPORT_LIMIT = 1 << 16
 
 
-class CapsuleArgs(NamedTuple):
+class CapsuleArgs(Record):
     """The capsule's parsed command line."""
 
     row: str
@@ -56,7 +56,7 @@ class CapsuleArgs(NamedTuple):
     argv: tuple[str, ...]
 
 
-class CapsuleStartReport(NamedTuple):
+class CapsuleStartReport(Record):
     """Whether an agent started, as the exit code and the line of output that the launching process reports."""
 
     code: int
@@ -250,7 +250,7 @@ def _start_agent(
         run_writer.remove_unused_run_folder()
         reason = os.strerror(error.errno) if error.errno else str(error)
         return None, socket_path, build_start_refused_report(f"{argv[0]} cannot be run: {reason}")
-    record = record._replace(
+    record = record.replace(
         agent=child.pid, agent_start=procs.read_process_start_time(child.pid) or UNREADABLE_FIELD, boot=procs.boot_id()
     )
     try:

@@ -70,7 +70,7 @@ def stop_orphan_and_record_exit(disk: Disk, clock: Clock, procs: ProcessInfoProv
         return orphan_error
     if not _is_agent_gone(procs, record):
         return f"whether the agent of its last run (pid {record.agent}) lives cannot be told"
-    return _write_run_record(disk, row, record._replace(ended=clock.now(), reason=reason))
+    return _write_run_record(disk, row, record.replace(ended=clock.now(), reason=reason))
 
 
 def _is_agent_gone(procs: ProcessInfoProvider, record: run_folder.AgentRunRecord) -> bool:

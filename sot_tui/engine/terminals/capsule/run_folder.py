@@ -15,13 +15,15 @@ import os
 import re
 import stat
 from contextlib import suppress
-from typing import NamedTuple
+
+from msgspec.structs import asdict
 
 from sot_tui.base import config, json_file
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.json_values import decode_stored
 from sot_tui.base.paths import make_folder
 from sot_tui.base.process_proof import UNREADABLE_FIELD
+from sot_tui.base.records import Record
 from sot_tui.engine.terminals import last_screen
 lazy from sot_tui.base.clock import Clock
 lazy from sot_tui.base.disk import Disk
@@ -56,7 +58,7 @@ _LOCK_EX_NB = 2 | 4
 """LOCK_EX | LOCK_NB for flock(2), the same on Linux and macOS. Only `Disk` imports fcntl."""
 
 
-class AgentRunRecord(NamedTuple):
+class AgentRunRecord(Record):
     """What is stored in `run.json` about one run of an agent, from its start to its exit."""
 
     run: str
@@ -151,7 +153,7 @@ def mark_agent_exit_reported(disk: Disk, row: str, ended: AgentRunRecord) -> boo
     return True
 
 
-class TerminalAlreadyRunning(NamedTuple):
+class TerminalAlreadyRunning(Record):
     """The result of trying to lock an agent run's folder when another process already holds the lock."""
 
 
@@ -192,7 +194,7 @@ class RunFolderWriter:
         path = run_folder_path(self.row, self._run)
         json_file.JsonFile(self.disk, f"{path}/{_RECORD}").raise_if_newer_format()
         _write_atomically(
-            self.disk, f"{path}/{_RECORD}", json.dumps(json_file.add_format_version(run_record._asdict())) + "\n"
+            self.disk, f"{path}/{_RECORD}", json.dumps(json_file.add_format_version(asdict(run_record))) + "\n"
         )
         self.disk.flush_folder(path)
 

@@ -4,12 +4,11 @@ A window in which the user types always may. One that only watches may if it was
 types in the terminal from another. So two windows of different sizes never take it from each other in turn.
 """
 
-from typing import NamedTuple
-
+from sot_tui.base.records import Record
 lazy from sot_tui.engine.terminals.capsule.capsule_server import CapsuleClientConnection
 
 
-class WindowUse(NamedTuple):
+class WindowUse(Record):
     """A window that wants the terminal to have its size."""
 
     connection: CapsuleClientConnection

@@ -5,6 +5,8 @@ Agents ask for them as they start, when no dashboard shows their terminal yet. S
 
 from collections.abc import Mapping
 
+from msgspec.structs import asdict
+
 from sot_tui.base import config, paths
 from sot_tui.base.json_file import JsonFile
 from sot_tui.wake.default_colours import DARK, LIGHT, DefaultColours
@@ -17,7 +19,7 @@ _LIGHT_THEME_ENDINGS = ("-light", "-latte", "-dawn")
 def store_colours(disk: Disk, environ: Mapping[str, str], colours: DefaultColours) -> None:
     """Raises OSError."""
     file = _open_file(disk, environ)
-    fields = {**colours._asdict(), "setting": _read_theme_setting(disk, environ)}
+    fields = {**asdict(colours), "setting": _read_theme_setting(disk, environ)}
     if not fields.items() <= file.read_fields_or_empty().items():
         file.write(fields)
 

@@ -82,9 +82,9 @@ def read_agent_shell(
         notes.append(f"Your alias or function {name} is not used: {describe_error(error)}")
     if call.is_wrapped:  # it runs again, and a wrapper such as aws-vault refuses to find its own variables
         account = {key: call.environ[key] for key in call.environ.keys() & {definition.folder_variable}}
-        call = call._replace(environ=shell_vars.environ | account)
+        call = call.replace(environ=shell_vars.environ | account)
     failure = "".join(shell_vars.notes) if UserShell(shell_vars.environ).is_supported else ""
-    return AgentShell(shell_vars._replace(notes=tuple(notes)), call, failure, environ.get("PATH", ""))
+    return AgentShell(shell_vars.replace(notes=tuple(notes)), call, failure, environ.get("PATH", ""))
 
 
 def _list_withheld_exports(caller_env: Mapping[str, str], project_env: Mapping[str, str], top: str) -> list[str]:

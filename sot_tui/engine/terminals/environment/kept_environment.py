@@ -7,9 +7,9 @@ user's start-up files set. Any other value is taken from a running process, and 
 import os
 from collections.abc import Mapping, Sequence
 from hashlib import sha256
-from typing import NamedTuple
 
 from sot_tui.agents import catalog
+from sot_tui.base.records import Record
 from sot_tui.engine.terminals.environment import agent_environment, agent_shell
 from sot_tui.fleet.planned.task_file import KeptEnvironment
 from sot_tui.git import project_environment
@@ -32,7 +32,7 @@ _CHECKSUM_DIGITS = 4
 """Enough to tell two values apart, and too few to identify even a weak password."""
 
 
-class EnvironmentRecord(NamedTuple):
+class EnvironmentRecord(Record):
     environment: KeptEnvironment = KeptEnvironment()
     variables: tuple[tuple[str, str], ...] = ()
     """The values of `_STORED_VARIABLES`. An empty one was not set."""
@@ -43,7 +43,7 @@ class EnvironmentRecord(NamedTuple):
         return bool(self.environment.names or self.environment.salt)
 
 
-class RestoredEnvironment(NamedTuple):
+class RestoredEnvironment(Record):
     environ: dict[str, str]
     missing: tuple[str, ...] = ()
     """The variables whose earlier value was not found."""
@@ -180,7 +180,7 @@ def _restore_without_record(
     if not exports:
         return RestoredEnvironment(environ)
     shell = KeptEnvironment(shell=caller.get(SHELL_VARIABLE, ""))
-    usual = read_new_shell(home, record._replace(environment=shell), folder, caller).environ
+    usual = read_new_shell(home, record.replace(environment=shell), folder, caller).environ
     doubted = (name for name in exports if agent_environment.may_choose_account(name))
     return RestoredEnvironment(environ, replaced=tuple(sorted(n for n in doubted if environ[n] != usual.get(n))))
 

@@ -52,9 +52,9 @@ def keep_environment(
         argv, env={**environ, _TOKEN_VARIABLE: token}, cwd="/", start_new_session=True,
         stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
     )  # fmt: skip
-    kept = record.environment._replace(pid=keeper.pid, token=token)
+    kept = record.environment.replace(pid=keeper.pid, token=token)
     try:
-        yield [task._replace(variables=record.variables, environment=kept) for task in tasks]
+        yield [task.replace(variables=record.variables, environment=kept) for task in tasks]
     finally:
         # This closes the keeper's input, which lets it start watching the task file, and reaps it when it ends.
         threading.Thread(target=keeper.communicate, name="sot-keeper-reaper", daemon=True).start()

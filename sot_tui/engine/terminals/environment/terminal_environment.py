@@ -38,7 +38,7 @@ class TerminalEnvironments:
         file.write(fields)
         conversation = conversations.read_conversation_id(self._home, os.path.dirname(file.path), row.agent)
         if conversation:
-            file._replace(path=f"{file.path}.{conversation}").write(fields)
+            file.replace(path=f"{file.path}.{conversation}").write(fields)
 
     def record_if_unknown(self, row: Row, capsule_env: Mapping[str, str]) -> None:
         """Record the provider of a running agent that has no record yet. Raises OSError.

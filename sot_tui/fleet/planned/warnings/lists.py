@@ -1,8 +1,8 @@
 """The warnings about how a list is read, and about lines that may have run before."""
 
 from collections.abc import Iterable, Sequence
-from typing import NamedTuple
 
+from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
 from sot_tui.fleet.planned.task_list import RUNS
 from sot_tui.fleet.planned.warnings.values import PlanWarning, Solution, WarningKind
@@ -26,7 +26,7 @@ HISTORY = WarningKind("history")
 KINDS = (NESTING, PROSE, TABLE, DEPENDENCY, OUTWARD, RED_TEST, COMMAND, RESEMBLES, HISTORY)
 
 
-class QuotedListLine(NamedTuple):
+class QuotedListLine(Record):
     number: int
     text: str
 

@@ -53,7 +53,7 @@ def warn_of_uncopied_files(machine: str, names: str) -> PlanWarning:
 
 def adapt_to_server(ignored_files: PlanWarning) -> PlanWarning:
     """Give home's warning about ignored files a remedy, since the key for solving would open the server's set-up."""
-    return ignored_files._replace(remedy=_ADD_TO_COPIED_FILES)
+    return ignored_files.replace(remedy=_ADD_TO_COPIED_FILES)
 
 
 def warn_of_submodules(machine: str, names: str) -> PlanWarning:

@@ -1,10 +1,11 @@
 """A plan's warning, and the kind that says what the user can do about it in a dashboard and in a shell."""
 
 from enum import Enum
-from typing import NamedTuple
+
+from sot_tui.base.records import Record
 
 
-class PlanWarning(NamedTuple):
+class PlanWarning(Record):
     """Something that would stop planned tasks while nobody watches, or that guards them less than usual."""
 
     topic: str

@@ -2,9 +2,9 @@
 
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
-from typing import NamedTuple
 
 from sot_tui.base.clock import format_age
+from sot_tui.base.records import Record
 
 RESUME_HINT = "An ended agent can be resumed from the history"
 """What an undo says, unless the engine resumes the agents itself."""
@@ -15,7 +15,7 @@ NOT_PUSHED = "Not pushed:"
 """Begins the last sentence of a landing, which says how far the target is ahead of its upstream."""
 
 
-class LandingForecast(NamedTuple):
+class LandingForecast(Record):
     """What becomes of one task when several land in order, if the check passes. All text is untrusted."""
 
     conflicts: tuple[str, ...] = ()

@@ -5,19 +5,19 @@ copy moves no branch and removes no worktree. It is only *offered*, and has land
 """
 
 from collections.abc import Mapping
-from typing import NamedTuple
 
 from sot_tui.agents.sessions.turn_mark import TurnMark
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
 from sot_tui.base.json_file import JsonFile, stored_as
 from sot_tui.base.json_values import encode_value
+from sot_tui.base.records import Record
 
 OFFERED_REFS = "refs/sot-tui/offered"
 """Each offer's commit is kept as `OFFERED_REFS/COMMIT`, from where home fetches it."""
 
 
-class OfferedTask(NamedTuple):
+class OfferedTask(Record):
     """One task of an offer, with the clean-up that the user has agreed to."""
 
     folder: str
@@ -36,7 +36,7 @@ class OfferedTask(NamedTuple):
     """`ignored` and `teardown` are as in `RemovalConsent`."""
 
 
-class Offer(NamedTuple):
+class Offer(Record):
     """A checked landing, which would move the branch `target` from the commit `old` to `new`."""
 
     repository: str

@@ -60,10 +60,10 @@ class LandingHooks:
         amends = len(changing) == 1 and _is_plain_commit(last)
         built = self._bench.commit_edits(last.plan, _describe_change(changing), self.edits, amends=amends)
         index = chain.index(last)
-        edited = last._replace(built=built._replace(used_rerere=last.built.used_rerere))
+        edited = last.replace(built=built.replace(used_rerere=last.built.used_rerere))
         # The tasks after it change nothing, and so stand at the same commit.
         idle = (
-            task._replace(plan=task.plan._replace(onto=built.commit), built=task.built._replace(commit=built.commit))
+            task.replace(plan=task.plan.replace(onto=built.commit), built=task.built.replace(commit=built.commit))
             for task in chain[index + 1 :]
         )
         return [*chain[:index], edited, *idle]

@@ -5,8 +5,8 @@ A key that one commit adds and the next takes out is not in that change, so the 
 """
 
 from collections.abc import Collection
-from typing import NamedTuple
 
+from sot_tui.base.records import Record
 from sot_tui.git import git
 from sot_tui.git.merges import hooks, inspection
 from sot_tui.git.merges.vetting import hook_runner
@@ -20,7 +20,7 @@ _TRIAL_COMMIT = ("commit", "--quiet", "--allow-empty", "--no-gpg-sign", "--messa
 _PATCH = ("diff-tree", "-r", "--patch", "--unified=0", "--text", "--no-renames")
 
 
-class WholeChange(NamedTuple):
+class WholeChange(Record):
     """All that a landing adds to the commit `old`."""
 
     old: str
@@ -33,7 +33,7 @@ class WholeChange(NamedTuple):
     """The commits whose messages `commit-msg` need not see: it has seen them, or they are public already."""
 
 
-class HookEdits(NamedTuple):
+class HookEdits(Record):
     """What a formatting hook has staged. A file that the change does not touch is not among `names`."""
 
     commit: str = ""

@@ -5,15 +5,15 @@ Its functions raise SotError or OSError.
 
 import os
 from collections.abc import Collection, Iterable, Sequence
-from typing import NamedTuple
 
 from sot_tui.base import paths
+from sot_tui.base.records import Record
 from sot_tui.git import git, ignored_files
 from sot_tui.git.untrusted import trees
 from sot_tui.git.working_copy import disposable, question
 
 
-class WrittenFile(NamedTuple):
+class WrittenFile(Record):
     """A path that a commit or a tree adds or changes."""
 
     name: str
@@ -22,7 +22,7 @@ class WrittenFile(NamedTuple):
     is_new: bool
 
 
-class PrivateFile(NamedTuple):
+class PrivateFile(Record):
     name: str
     cause: str
     """What the file is, such as `a link to /home/me/shop/node_modules`."""

@@ -199,7 +199,7 @@ def _clean_up(
         reason = f"{request.upstream_name} has reverted its work"
     if reason:
         return f"Its folder stays: {reason}"
-    plan = plan._replace(keep_reason="", rows=tuple(occupant for occupant in plan.rows if occupant.row in task.rows))
+    plan = plan.replace(keep_reason="", rows=tuple(occupant for occupant in plan.rows if occupant.row in task.rows))
     return steps.clean_up_after_merge(context, plan, plans.MergeOptions(plans.SQUASH, task.removes), plan.onto)
 
 

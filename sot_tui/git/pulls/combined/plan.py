@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from sot_tui.base.errors import SotError
+from sot_tui.base.records import Record
 from sot_tui.base.text import short_hash
 from sot_tui.git import gh, git
 from sot_tui.git.merges import wording
@@ -25,7 +26,7 @@ class Destination(NamedTuple):
     fork_owner: str = ""
 
 
-class CombinedRequestPlan(NamedTuple):
+class CombinedRequestPlan(Record):
     """The plan for the tasks of one repository and target."""
 
     destination: Destination = Destination()

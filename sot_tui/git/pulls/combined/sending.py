@@ -6,11 +6,11 @@ Exactly the checked commit is pushed. An update builds the branch anew, unless t
 import os
 from collections.abc import Collection, Sequence
 from contextlib import suppress
-from typing import NamedTuple
 
 from sot_tui.agents.occupant import AgentOrShellInFolder, find_turn_mark
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.records import Record
 from sot_tui.git import gh, git
 from sot_tui.git.merges import landing, locking, wording
 from sot_tui.git.merges.context import MergeContext, MergeFailureReason, MergeResult, MergeStage, MergeStoppedError
@@ -33,7 +33,7 @@ lazy from sot_tui.git.merges.moving import BuiltTask
 _CHANGED = "The pull request, its remote or the target's unpushed commits have changed since you looked. Look again"
 
 
-class SendingOptions(NamedTuple):
+class SendingOptions(Record):
     message: str = ""
     """The title and the body of a new request, in place of the list of tasks."""
     draft: bool = False
@@ -110,7 +110,7 @@ class _Sender:
             branch=f"{BRANCH_PREFIX}{format_timestamp(now)[:10]}-{commit[:7]}",
         )
         occupants = self._context.list_occupants()
-        return request._replace(commit=commit, tasks=tuple(_build_task(task, occupants) for task in chain), sent_at=now)
+        return request.replace(commit=commit, tasks=tuple(_build_task(task, occupants) for task in chain), sent_at=now)
 
     def _push(self, common: str, request: CombinedRequest, *, run_hooks: bool) -> CombinedRequest:
         """Push the request's commit, unless its branch already has the same content.
@@ -121,7 +121,7 @@ class _Sender:
         existing = self._existing
         replaced = self._find_commit_to_replace(common, existing, request) if existing else ""
         if existing and replaced == existing.commit and _has_same_content(existing, request):
-            return request._replace(commit=existing.commit)  # a push would only dismiss its reviews
+            return request.replace(commit=existing.commit)  # a push would only dismiss its reviews
         try:
             output = push.push_commit(
                 folder, request.remote, request.commit, request.branch, replaces=replaced, run_hooks=run_hooks
@@ -132,7 +132,7 @@ class _Sender:
         if request.number or not address:
             return request
         is_from_fork = request.remote != request.upstream_remote
-        return request._replace(url=links.add_target(address, request.upstream_branch, is_from_fork=is_from_fork))
+        return request.replace(url=links.add_target(address, request.upstream_branch, is_from_fork=is_from_fork))
 
     def _find_commit_to_replace(self, common: str, existing: CombinedRequest, request: CombinedRequest) -> str:
         """Return the tip of the request's branch, or "" if it was deleted. Raises RefusedError if it must stay."""
@@ -176,13 +176,13 @@ class _Sender:
         message = f"Pushed {request.branch} to {request.remote}"
         if project:
             new = PullRequest(0, branch=request.branch, base=request.upstream_branch, head=request.commit)
-            new = new._replace(head_owner=self._destination.fork_owner)
+            new = new.replace(head_owner=self._destination.fork_owner)
             try:
                 pull = opening.create_pull_request(request.repository, project, new, words, draft=self._options.draft)
             except RefusedError as error:
                 message += f", but gh could not open a pull request: {error.message}"
             else:
-                opened = request._replace(number=pull.number, url=pull.url)
+                opened = request.replace(number=pull.number, url=pull.url)
                 self._cache.store_combined_request(common, opened, project, pull)
                 return f"Opened a pull request: {pull.url}"
         verb = "See" if self._existing else "Open"

@@ -1,7 +1,6 @@
 """Decides for each task of a combined pull request whether the upstream has its work."""
 
-from typing import NamedTuple
-
+from sot_tui.base.records import Record
 from sot_tui.git import git
 from sot_tui.git.branches import landed
 from sot_tui.git.pulls.arrival import SentChange
@@ -11,7 +10,7 @@ _MAX_EARLIER_COMMITS = 30
 """How many of the upstream's commits to a task's files are searched for the one that brought its work."""
 
 
-class TaskVerdict(NamedTuple):
+class TaskVerdict(Record):
     """The upstream's commit that has a task's work, or else the files in which the upstream lacks it."""
 
     commit: str | None

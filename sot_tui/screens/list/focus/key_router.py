@@ -4,8 +4,7 @@ While the user types into a terminal, every key except the dashboard's own goes 
 or a terminal is being opened.
 """
 
-from typing import NamedTuple
-
+from sot_tui.base.records import Record
 from sot_tui.engine.client import KeyPress
 from sot_tui.screens.answers import guards
 from sot_tui.screens.base_screen import OPENING, BaseScreen
@@ -16,7 +15,7 @@ lazy from sot_tui.screens.list.main_layout import AgentListScreenLayout
 lazy from sot_tui.screens.terminals.typing_session import TypingPlace
 
 
-class _LeaveTerminalKeyPress(NamedTuple):
+class _LeaveTerminalKeyPress(Record):
     """The key press with which the user left an agent's terminal.
 
     Pressing the same key again quickly goes back into the terminal and sends that key to the agent.

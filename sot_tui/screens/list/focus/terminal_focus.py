@@ -2,10 +2,10 @@
 
 from collections.abc import Callable, Sequence
 from functools import partial
-from typing import NamedTuple
 
 lazy from textual.content import Content
 
+from sot_tui.base.records import Record
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import BaseScreen, Dialog
 from sot_tui.screens.list.layout import BESIDE_FROM
@@ -18,7 +18,7 @@ lazy from sot_tui.screens.list.selection import AgentSelection
 lazy from sot_tui.screens.terminals.wall import AgentAndShellScreen, TerminalGridScreen
 
 
-class TerminalLeaveDestination(NamedTuple):
+class TerminalLeaveDestination(Record):
     """Where to return when the user leaves a terminal.
 
     If the terminal is a shell, `line` is the list entry that it was opened from.

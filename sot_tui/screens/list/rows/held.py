@@ -21,7 +21,7 @@ class HeldRows:
     def follow_changed_keys(self, new_keys: Mapping[str, str]) -> None:
         """Keep the rows of the entries whose keys have changed. `new_keys` maps old keys to new ones."""
         self._rows = [
-            row._replace(key=new_keys.get(row.key, row.key), hidden=tuple(new_keys.get(key, key) for key in row.hidden))
+            row.replace(key=new_keys.get(row.key, row.key), hidden=tuple(new_keys.get(key, key) for key in row.hidden))
             for row in self._rows
         ]
 
@@ -41,7 +41,7 @@ class HeldRows:
         # No row is free, so the last heading takes the count.
         for at, row in reversed(list(enumerate(rows))):
             if row.kind is ListRowKind.HEADING:
-                rows[at] = row._replace(text=f"{row.text} · {count.text}", hides_need=count.hides_need)
+                rows[at] = row.replace(text=f"{row.text} · {count.text}", hides_need=count.hides_need)
                 break
         return rows
 
@@ -59,12 +59,12 @@ class HeldRows:
             rows = min(entry.rows, height - len(self._rows) - len(headings) - rows_for_count)
             if rows < 1:
                 return
-            self._rows += [*headings, *(entry._replace(rows=rows, part=part) for part in range(rows))]
+            self._rows += [*headings, *(entry.replace(rows=rows, part=part) for part in range(rows))]
 
     def _update_row(self, row: AgentListRow, at: int, entries: Mapping[str, AgentListRow]) -> AgentListRow:
         if row.kind is ListRowKind.HEADING:
             keys = [key for key in self._list_keys_below_heading(at) if key in entries]
-            return row._replace(text=self._arranger.format_heading(row.section, keys), hides_need=False)
+            return row.replace(text=self._arranger.format_heading(row.section, keys), hides_need=False)
         if row.kind is ListRowKind.FOLD:
             hidden = [entries[key] for key in row.hidden if key in entries]
             arrow = row.text[-1]

@@ -76,7 +76,7 @@ def _is_known_by_project(entry: EntryAppearance) -> bool:
 
 
 def _render_title(entry: EntryAppearance, cells: int) -> list[StyledTextSpan]:
-    return parts.render_title(entry._replace(title=_choose_title(entry)), cells)
+    return parts.render_title(entry.replace(title=_choose_title(entry)), cells)
 
 
 def _choose_title(entry: EntryAppearance) -> LineTitle:
@@ -84,7 +84,7 @@ def _choose_title(entry: EntryAppearance) -> LineTitle:
     if not _is_known_by_project(entry):
         return title
     program = f" {''.join(title.parts)}".rstrip()
-    return title._replace(parts=(title.project,), suffix=program + title.suffix)
+    return title.replace(parts=(title.project,), suffix=program + title.suffix)
 
 
 def _name_project(entry: EntryAppearance) -> str:
@@ -114,7 +114,7 @@ def _render_facts_and_summary(entry: EntryAppearance) -> Spans:
     facts = _render_facts(entry)
     if line.sort_key.section is AgentListSection.NEEDS or line.state is State.BLOCKED:
         if line.state is State.BLOCKED and wanted > _count_cells_beside_facts(entry, facts):
-            facts = _render_facts(entry._replace(text=entry.text._replace(word=())))  # the sign says that it asks
+            facts = _render_facts(entry.replace(text=entry.text.replace(word=())))  # the sign says that it asks
         return _render_second_row(entry, facts, summary, kept_cells=wanted)
     if not entry.text.word:
         kept_cells = min(wanted, _AMPLE_SUMMARY_CELLS)
@@ -132,7 +132,7 @@ def _render_facts(entry: EntryAppearance) -> Spans:
     room = entry.columns.total - measure_spans(text.age)
     is_word_in_summary = any(text.summary.lower().startswith(span.text.strip()) for span in text.word)
     if is_word_in_summary and not entry.line.has_result:  # as in "crashed: Crashed (exit 1)"
-        text = text._replace(word=())
+        text = text.replace(word=())
     if text.summary and not text.word:
         room -= min(show.cell_width(text.summary), _MIN_SUMMARY_CELLS) + len(_SEPARATOR)
     forms = (_join_facts(name, join_word_and_notes(text.word, notes)) for notes in text.notes)

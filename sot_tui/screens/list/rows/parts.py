@@ -1,8 +1,8 @@
 """What the two forms of the agent list, the table and the narrow list, have in common. The functions are pure."""
 
 from collections.abc import Collection, Sequence
-from typing import NamedTuple
 
+from sot_tui.base.records import Record
 from sot_tui.fleet.overview import AgentListEntry, AgentListSection
 from sot_tui.fleet.values.states import State
 from sot_tui.screens import show
@@ -21,7 +21,7 @@ BLURRED_CURSOR = "▏"
 """Marks the selected entry while the keys go elsewhere, such as to its terminal."""
 
 
-class Columns(NamedTuple):
+class Columns(Record):
     """The widths of the list's columns, in cells. A column that is not shown has 0."""
 
     project: int = 0
@@ -39,7 +39,7 @@ class Columns(NamedTuple):
         return self.project + self.title + self.word + self.size + self.vendor + self.age
 
 
-class EntryAppearance(NamedTuple):
+class EntryAppearance(Record):
     """Everything that determines how an agent is drawn in the list."""
 
     line: AgentListEntry

@@ -8,8 +8,8 @@ age of a need go last.
 
 from collections.abc import Collection, Sequence
 from functools import lru_cache
-from typing import NamedTuple
 
+from sot_tui.base.records import Record
 from sot_tui.fleet.overview import AgentListSection
 from sot_tui.fleet.values.states import State
 from sot_tui.screens import show
@@ -34,7 +34,7 @@ _WIDE_GAP_CELLS = 8
 _AT_REST = frozenset({State.IDLE, State.DONE})
 
 
-class _Overflow(NamedTuple):
+class _Overflow(Record):
     """What an entry of several rows shows at the end of its last row, instead of in its first."""
 
     notes: tuple[StyledTextSpan, ...] = ()
@@ -68,7 +68,7 @@ def make_room_for_summaries(columns: Columns, longest_title: int) -> Columns:
     if _has_room_for_summaries(columns):
         return columns
     unused = max(0, columns.title - longest_title - 1)
-    return columns._replace(title=columns.title - unused, word=columns.word + unused)
+    return columns.replace(title=columns.title - unused, word=columns.word + unused)
 
 
 def _has_room_for_summaries(columns: Columns) -> bool:
@@ -107,7 +107,7 @@ def _find_overflow(entry: EntryAppearance) -> _Overflow:
     room = columns.title + columns.word + (0 if text.size else columns.size)
     wanted = min(entry.title.width, _AMPLE_TITLE_CELLS) + measure_spans(join_word_and_notes(text.word, notes))
     fits_below = measure_spans([*notes, *overflow.spans]) <= _count_cells_below(columns)
-    return overflow._replace(notes=notes) if wanted > room and fits_below else overflow
+    return overflow.replace(notes=notes) if wanted > room and fits_below else overflow
 
 
 def _count_rows_below(entry: EntryAppearance, overflow: _Overflow) -> int:
@@ -130,7 +130,7 @@ def _fit_overflow(entry: EntryAppearance, rows_below: int) -> _Overflow:
     if not rows_below:
         return _Overflow()
     whole = _find_overflow(entry)
-    for overflow in (whole, whole._replace(size=()), whole._replace(notes=())):
+    for overflow in (whole, whole.replace(size=()), whole.replace(notes=())):
         if _count_rows_below(entry, overflow) <= rows_below:
             return overflow
     return _Overflow()
@@ -161,14 +161,14 @@ def render_row(entry: EntryAppearance, slot: arranging.AgentListRow) -> tuple[St
         style = parts.choose_summary_style(line)
         return parts.render_cursor(entry), StyledTextSpan(f"  {indent}{summary}", style), *end
     if overflow.notes:
-        entry = entry._replace(text=entry.text._replace(notes=((), (), ())))
+        entry = entry.replace(text=entry.text.replace(notes=((), (), ())))
     project = _render_project(entry)
     summary = entry.text.summary if slot.rows == 1 else ""
     room = columns.total - measure_spans([project])
     is_message = bool(line.agent.mailed_questions)  # which always names its sender's program
     is_cut = entry.title.width + show.cell_width(summary) + 2 > room - columns.vendor - columns.age
     if summary and line.state is State.BLOCKED and is_cut and not is_message:
-        entry = entry._replace(title=entry.title._replace(vendor=""))  # the question gets the vendor's column
+        entry = entry.replace(title=entry.title.replace(vendor=""))  # the question gets the vendor's column
     return *parts.render_sign(entry), project, *_render_columns(entry, summary, room)
 
 

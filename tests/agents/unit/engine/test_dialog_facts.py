@@ -31,7 +31,7 @@ DIALOGS = {
     "opened": (in_terminal("floor", make_row("blocked")), ["dialog"]),
     "opened in Codex": (in_terminal("floor", make_row("blocked", agent="codex")), []),
     "left by an ended agent": (in_terminal("floor", make_row("blocked", phase="stopped")), []),
-    "registry unread": (in_terminal("floor", make_row("blocked"))._replace(registry=RegistryReadResult()), []),
+    "registry unread": (in_terminal("floor", make_row("blocked")).replace(registry=RegistryReadResult()), []),
     "closed": (with_session("working"), ["resumed"]),
     "closed by an end": (in_terminal("dialog", make_row("", phase="stopped")), ["resumed"]),
     "closed by an exit": (

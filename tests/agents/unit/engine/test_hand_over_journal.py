@@ -42,7 +42,7 @@ def test_prompts_read_from_a_log_distinguish_unknown_from_none_and_old_from_new(
     agent = get_roster(make_fleet(make_row(), sessions={"row:r": Session("claude", "s", transcript=str(log))})).find(
         "row:r"
     )
-    assert conversation_excerpts.read_prompts_since(core, agent._replace(session=None), NOW) is None
+    assert conversation_excerpts.read_prompts_since(core, agent.replace(session=None), NOW) is None
     assert conversation_excerpts.read_agent_conversation(core, agent, {PROMPT}, 999).first_prompt == ""
     scene.write(
         log,

@@ -30,9 +30,9 @@ pytestmark = pytest.mark.guard
 
 
 IDLE = Session("codex", "s", "/p", report=StatusReport("idle", "", FILE, NOW), channel=BY_SERVER)
-WORKING = IDLE._replace(report=StatusReport("working", "", FILE, NOW))
-BLOCKED = IDLE._replace(report=StatusReport("blocked", "", FILE, NOW, "permission"))
-STOPPED = IDLE._replace(report=StatusReport("idle", "", FILE, NOW, INTERRUPTED))
+WORKING = IDLE.replace(report=StatusReport("working", "", FILE, NOW))
+BLOCKED = IDLE.replace(report=StatusReport("blocked", "", FILE, NOW, "permission"))
+STOPPED = IDLE.replace(report=StatusReport("idle", "", FILE, NOW, INTERRUPTED))
 
 
 class Notices:
@@ -117,7 +117,7 @@ async def test_no_turn_is_started_in_a_session_that_is_busy_or_notified_another_
 
 @pytest.mark.parametrize(("is_taken", "tries"), [(True, 1), (False, 2)])
 async def test_codex_without_a_server_or_a_log_gets_the_notice_as_a_prompt(scene, is_taken, tries):
-    notices = Notices(scene, IDLE._replace(channel=BY_QUEUE), make_row(agent="codex"))
+    notices = Notices(scene, IDLE.replace(channel=BY_QUEUE), make_row(agent="codex"))
     prompts = []
 
     async def send_prompt(_agent, text, _id):
@@ -131,7 +131,7 @@ async def test_codex_without_a_server_or_a_log_gets_the_notice_as_a_prompt(scene
 
 @pytest.mark.parametrize("is_announced", [True, False])
 async def test_signal_file_is_not_touched_for_mail_that_was_already_announced(scene, is_announced):
-    notices = Notices(scene, IDLE._replace(channel=BY_SIGNAL_FILE))
+    notices = Notices(scene, IDLE.replace(channel=BY_SIGNAL_FILE))
     path = scene.write(mail_signals.get_mail_signal_file(scene.home, scene.environ, "s").path)
     before = path.stat().st_mtime_ns
     if is_announced:
@@ -145,7 +145,7 @@ async def test_session_that_takes_over_an_address_inherits_no_notice_backoff(sce
     notices.reply = False
     async with running(notices.service.run):
         await asyncio.sleep(0.5)
-        notices.core.update_fleet(sessions={"h": IDLE._replace(id="new")})
+        notices.core.update_fleet(sessions={"h": IDLE.replace(id="new")})
         await asyncio.sleep(1)
     assert notices.calls == ["s", "new"]
 
@@ -180,7 +180,7 @@ async def test_busy_session_is_told_once_within_its_turn_and_no_hook_repeats_tha
 
 @pytest.mark.parametrize(
     ("turn", "session"),
-    [(None, WORKING), ("u1", WORKING._replace(maybe_left=True)), ("u1", WORKING._replace(channel=BY_QUEUE))],
+    [(None, WORKING), ("u1", WORKING.replace(maybe_left=True)), ("u1", WORKING.replace(channel=BY_QUEUE))],
     ids=["a review", "a thread that was left", "no server"],
 )
 async def test_turn_that_cannot_take_a_notice_gets_none(scene, turn, session):
@@ -259,7 +259,7 @@ async def test_notice_within_a_turn_leaves_no_claim_when_the_engine_stops(scene)
     ("is_user_elsewhere", "secs", "is_told"), [(True, 1, True), (False, 55, False), (False, 65, True)]
 )
 async def test_hook_waits_a_minute_behind_a_draft_only_for_a_user_who_is_there(scene, is_user_elsewhere, secs, is_told):
-    notices = Notices(scene, IDLE._replace(agent="claude", channel=BY_SIGNAL_FILE), make_row())
+    notices = Notices(scene, IDLE.replace(agent="claude", channel=BY_SIGNAL_FILE), make_row())
     notices.is_user_elsewhere = is_user_elsewhere
     scene.write(mail_signals.get_mail_signal_file(scene.home, scene.environ, "s").path)
     await notices.run_for(secs)

@@ -72,7 +72,7 @@ async def test_open_server_request_is_listed_and_the_connection_ends_with_the_se
 async def test_only_the_main_engine_lists_a_plan_that_awaits_approval(scene, scanner, role, count):
     log = scene.write("log", {"payload": {"type": "item_completed", "item": {"type": "Plan", "text": "Step 1"}}})
     core = scene.make_core(make_fleet(role=role))
-    scanner.sessions = [IDLE._replace(finished=NOW, transcript=str(log))]
+    scanner.sessions = [IDLE.replace(finished=NOW, transcript=str(log))]
     async with running(watch(core).run):
         await asyncio.sleep(0.05)
     assert len(core.fleet.requests) == count
@@ -117,7 +117,7 @@ async def test_inferred_conversation_is_stored_only_if_the_terminal_showed_its_t
 async def test_scan_continues_if_the_stored_conversation_is_unreadable(scene, scanner):
     Path(paths.row_folder(scene.environ, "r"), "conversation.wrapper").mkdir(parents=True)
     core = scene.make_core(make_fleet(make_row(agent="wrapper")))
-    scanner.sessions = [IDLE._replace(row="r")]
+    scanner.sessions = [IDLE.replace(row="r")]
     async with running(watch(core).run):
         await asyncio.sleep(0.05)
     assert list(core.fleet.sessions) == ["row:r"]
@@ -136,8 +136,8 @@ async def test_scan_continues_if_the_stored_conversation_is_unreadable(scene, sc
 async def test_result_stays_unseen_if_the_user_did_not_watch_it_arrive(scene, scanner, fields, fleet, is_seen):
     scene.write_program("tmux", "echo '%1 focused'")
     scene.write_registry(h={"done": True, "state": "done"})
-    session = IDLE._replace(agent="claude", unseen=True, finished=NOW, tmux_socket=f"{scene.folder}/tmux", pane="%1")
-    scanner.sessions = [session._replace(**fields)]
+    session = IDLE.replace(agent="claude", unseen=True, finished=NOW, tmux_socket=f"{scene.folder}/tmux", pane="%1")
+    scanner.sessions = [session.replace(**fields)]
     core = scene.make_core(make_fleet(make_entry(), **fleet))
     async with running(watch(core).run):
         await asyncio.sleep(0.05)
@@ -148,7 +148,7 @@ async def test_result_stays_unseen_if_the_user_did_not_watch_it_arrive(scene, sc
 
 def test_result_stays_unseen_if_its_pane_gets_focus_only_later(scene):
     tracker = session_watch.FocusedPaneTurnTracker(scene.home, scene.environ)
-    session = IDLE._replace(unseen=True, finished=NOW, tmux_socket=f"{scene.folder}/tmux", pane="%1")
+    session = IDLE.replace(unseen=True, finished=NOW, tmux_socket=f"{scene.folder}/tmux", pane="%1")
     assert tracker.mark_focused_turns_seen([session], away=False) == []
     scene.write_program("tmux", "echo '%1 focused'")
     assert tracker.mark_focused_turns_seen([session], away=False) == []

@@ -153,11 +153,11 @@ async def test_merge_from_before_this_wait_or_turn_releases_nothing(scene, git, 
     git.work = LANDED
     core = scene.make_core(make_fleet(make_row()))
     judge = ConditionJudge(core)
-    condition = AFTER_R._replace(kind=MERGED)
+    condition = AFTER_R.replace(kind=MERGED)
     assert (await judge_after_reading(judge, condition)).is_met
     if not is_new_wait:
         core.update_fleet(rows={"r": make_row("done")})
-    assert not judge.judge_time_or_predecessor(condition._replace(at=NOW + is_new_wait)).is_met
+    assert not judge.judge_time_or_predecessor(condition.replace(at=NOW + is_new_wait)).is_met
 
 
 async def test_condition_is_not_met_if_it_is_unknown_or_the_limit_continues(scene):

@@ -75,7 +75,7 @@ class Terminal(KnowsBuiltInAgents):
         await asyncio.sleep(0.01)
 
     async def draw(self, screen, secs=10, **fields):
-        self.snapshot = TerminalSnapshot(screen, "ready", 0, synchronizing=False)._replace(**fields)
+        self.snapshot = TerminalSnapshot(screen, "ready", 0, synchronizing=False).replace(**fields)
         self._changed()
         await asyncio.sleep(secs)
 

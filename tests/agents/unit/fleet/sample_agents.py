@@ -10,7 +10,7 @@ from tests.support.state_scene import NOW
 
 
 def session(state="idle", says="", since=-100, **fields):
-    return Session("claude", "s", "/p", report=StatusReport(state, says, FILE, NOW + since), pid=5)._replace(**fields)
+    return Session("claude", "s", "/p", report=StatusReport(state, says, FILE, NOW + since), pid=5).replace(**fields)
 
 
 def feedback(at):

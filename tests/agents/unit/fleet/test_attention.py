@@ -71,11 +71,11 @@ def test_waiting_task_needs_the_user_only_if_it_cannot_start(held_since, reasons
 def test_failed_pull_request_check_needs_the_user_until_it_is_handled(handled, reasons):
     fleet = Scene({"api": "o"}).fleet
     status = PullRequestStatus(PullRequest(7, failed=("test",), feedback=("ci",), handled=handled))
-    assert list_reasons(fleet._replace(pull_requests={fleet.rows["api"].root: status})) == reasons
+    assert list_reasons(fleet.replace(pull_requests={fleet.rows["api"].root: status})) == reasons
 
 
 def request(name="q", **fields):
-    return PendingAgentRequest(name, "s", "hook", NOW, "permission", "Run it?", (), ("Yes",))._replace(**fields)
+    return PendingAgentRequest(name, "s", "hook", NOW, "permission", "Run it?", (), ("Yes",)).replace(**fields)
 
 
 def mailed(*names):
@@ -141,7 +141,7 @@ NEEDS = {
         "BLOCKED",
     ),
     "a dialog while another is allowed": (make_fleet(make_row("blocked"), allowed_request_ids=("other",)), "BLOCKED"),
-    "a held task": (make_fleet(planned_tasks={TASK.id: TASK._replace(held_since=NOW)}), "HELD"),
+    "a held task": (make_fleet(planned_tasks={TASK.id: TASK.replace(held_since=NOW)}), "HELD"),
 }
 
 
@@ -180,8 +180,8 @@ def test_true_state_is_shown_in_place_of_an_unproved_or_masking_one():
 )
 def test_snooze_ends_on_more_feedback_or_another_question(before, after):
     aside = {first(before).wire_key: capture_state_for_snooze(first(before))}
-    assert why(before._replace(snoozes=aside)) is None
-    assert why(after._replace(snoozes=aside))
+    assert why(before.replace(snoozes=aside)) is None
+    assert why(after.replace(snoozes=aside))
 
 
 @pytest.mark.guard
@@ -194,7 +194,7 @@ def test_snooze_ends_on_more_feedback_or_another_question(before, after):
     ],
 )
 def test_undeliverable_prompt_turns_the_line_amber_and_gives_the_reason(stored):
-    stored = stored._replace(prompts=stored.prompts or (queue_file.StoredPrompt("p", "go"),))
+    stored = stored.replace(prompts=stored.prompts or (queue_file.StoredPrompt("p", "go"),))
     fleet = make_fleet(make_row(), queues={"row:r": stored.to_prompt_queue(line="row:r")})
     assert why(fleet) == "UNDELIVERED"
     assert "the cause" in build_display_status(fleet, first(fleet), NOW).summary
@@ -208,7 +208,7 @@ def test_answerable_request_counts_as_an_open_dialog(asked, is_open):
 
 @pytest.mark.guard
 def test_request_without_answers_lists_no_way_to_answer():
-    fleet = make_fleet(make_row("blocked"), sessions={"row:r": SESSION}, requests={"q": REQUEST._replace(options=())})
+    fleet = make_fleet(make_row("blocked"), sessions={"row:r": SESSION}, requests={"q": REQUEST.replace(options=())})
     assert [item["door"] for item in needs.list_items_needing_user(fleet, {}, NOW)] == [None]
 
 

@@ -18,10 +18,10 @@ from sot_tui.fleet.values.terminals import RowSnapshot
 
 NOW = 1000.0
 ROW = RowSnapshot("ws-1", "shop", "shop", "/src/shop", "claude", "ready", "shop-box", is_agent=True)
-REPORTING = ROW._replace(report=StatusReport(IDLE, since=900.0))
-ENDED = ROW._replace(phase="ended_no_respawn", since=950.0)
+REPORTING = ROW.replace(report=StatusReport(IDLE, since=900.0))
+ENDED = ROW.replace(phase="ended_no_respawn", since=950.0)
 OWN = Session("claude", "started", "/workspace", report=StatusReport(IDLE, since=900.0), elsewhere=True)
-CLEARED = OWN._replace(id="cleared", folder="/src/shop")
+CLEARED = OWN.replace(id="cleared", folder="/src/shop")
 
 
 @pytest.mark.parametrize(
@@ -30,11 +30,11 @@ CLEARED = OWN._replace(id="cleared", folder="/src/shop")
         pytest.param(ROW, OWN, "row", id="by-its-id"),
         pytest.param(REPORTING, CLEARED, "row", id="by-folder-and-time"),
         pytest.param(ROW, CLEARED, "own", id="the-rows-agent-has-not-started"),
-        pytest.param(REPORTING, CLEARED._replace(folder="/src/blog"), "own", id="another-folder"),
-        pytest.param(REPORTING, CLEARED._replace(report=StatusReport(IDLE, since=5.0)), "own", id="an-old-file"),
-        pytest.param(REPORTING, CLEARED._replace(report=StatusReport(BLOCKED, since=950.0)), "own", id="only-it-asks"),
+        pytest.param(REPORTING, CLEARED.replace(folder="/src/blog"), "own", id="another-folder"),
+        pytest.param(REPORTING, CLEARED.replace(report=StatusReport(IDLE, since=5.0)), "own", id="an-old-file"),
+        pytest.param(REPORTING, CLEARED.replace(report=StatusReport(BLOCKED, since=950.0)), "own", id="only-it-asks"),
         pytest.param(ENDED, OWN, "nowhere", id="left-behind"),
-        pytest.param(ENDED, OWN._replace(report=StatusReport(BLOCKED, since=990.0)), "own", id="resumed-elsewhere"),
+        pytest.param(ENDED, OWN.replace(report=StatusReport(BLOCKED, since=990.0)), "own", id="resumed-elsewhere"),
     ],
 )
 def test_session_in_a_container_is_listed_on_one_line(comm_home, row, session, where):

@@ -30,7 +30,7 @@ SERVER = BackgroundTask("b", "working", "serve", NOW - 600, True)
 UNSURE = StatusReport("working", "ls", "session file", unsure=True)
 RESTING = StatusReport("idle", "", "session file")
 SEEN = Session("claude", "s", answer="missed", finished=NOW - 9, turn_started=NOW - 19.5)
-ANSWERED = SEEN._replace(unseen=True)
+ANSWERED = SEEN.replace(unseen=True)
 
 
 def said(state, words="", *parts):
@@ -175,14 +175,14 @@ HERE = Session("claude", "s", pid=7)
     ("agent", "session", "reported", "ended_ago", "pushed"),
     [
         ("codex", None, said("blocked"), 0, True),
-        ("codex", None, said("blocked")._replace(since=NOW - 1), 0, False),
-        ("codex", HERE._replace(agent="codex"), said("done"), 9, True),
-        ("codex", HERE._replace(agent="codex"), said("done"), 1, False),
+        ("codex", None, said("blocked").replace(since=NOW - 1), 0, False),
+        ("codex", HERE.replace(agent="codex"), said("done"), 9, True),
+        ("codex", HERE.replace(agent="codex"), said("done"), 1, False),
         ("claude", HERE, said("blocked"), 0, False),
         ("claude", HERE, said("done"), 9, False),
         ("claude", HERE, said("done", "", SERVER), 590, True),
-        ("claude", HERE, said("done", "", SERVER._replace(port=8000, since=NOW - 9)), 0, True),
-        ("claude", HERE, said("done", "", SERVER._replace(since=1.0)), 9, False),
+        ("claude", HERE, said("done", "", SERVER.replace(port=8000, since=NOW - 9)), 0, True),
+        ("claude", HERE, said("done", "", SERVER.replace(since=1.0)), 9, False),
     ],
 )
 def test_engine_pushes_a_need_that_no_hook_has_pushed(agent, session, reported, ended_ago, pushed):
@@ -194,7 +194,7 @@ def test_engine_pushes_a_need_that_no_hook_has_pushed(agent, session, reported, 
     assert len(list(unhooked_needs.build_pushes_for_waiting_agents(fleet, "box", NOW, lambda _: True))) == pushed
 
 
-@pytest.mark.parametrize(("session", "pushed"), [(HERE, 0), (None, 1), (HERE._replace(elsewhere=True), 1)])
+@pytest.mark.parametrize(("session", "pushed"), [(HERE, 0), (None, 1), (HERE.replace(elsewhere=True), 1)])
 def test_engine_pushes_a_dialog_from_a_container_despite_the_hooks(session, pushed):
     row = RowSnapshot("r", "r", "r", "/", "claude", "ready", report=said("blocked"))
     fleet = Fleet(host="box", rows={"r": row}, sessions={"row:r": session} if session else {})

@@ -52,7 +52,7 @@ def fleet_of(entries: dict[str, object], mail: dict[str, int] | None = None, **c
         for handle, number in (mail or {}).items()
     }
     plain = Fleet(host="box", operator="me", registry_entries=MappingProxyType(agents), mail=MappingProxyType(counted))
-    return plain._replace(**changes)  # type: ignore[arg-type]  # a test names fields
+    return plain.replace(**changes)  # type: ignore[arg-type]  # a test names fields
 
 
 BLOCKED = entry(state="blocked", summary="Allow Bash?", dialog="Allow Bash?")
@@ -283,11 +283,11 @@ def test_entry_fields_of_the_wrong_type_count_as_missing() -> None:
 def test_liveness_follows_the_configured_time_limit() -> None:
     fleet = fleet_of({"a": IDLE | {"last_seen": format_timestamp(NOW - 60)}}, live_secs=30)
     assert not get_roster(fleet).find("a").is_live(NOW)
-    assert get_roster(fleet._replace(live_secs=61)).find("a").is_live(NOW)
+    assert get_roster(fleet.replace(live_secs=61)).find("a").is_live(NOW)
 
 
 def test_mail_that_could_not_be_counted_is_not_explained_as_zero() -> None:
-    fleet = fleet_of({"a": IDLE})._replace(
+    fleet = fleet_of({"a": IDLE}).replace(
         mail=MappingProxyType({"a": InboxSummary(MailCountStatus.FAULT, error="Permission denied")})
     )
     assert (
@@ -297,7 +297,7 @@ def test_mail_that_could_not_be_counted_is_not_explained_as_zero() -> None:
 
 
 def aside(fleet: Fleet, *handles: str) -> Fleet:
-    return fleet._replace(
+    return fleet.replace(
         snoozes=MappingProxyType({name: capture_state_for_snooze(get_roster(fleet).find(name)) for name in handles})
     )
 
@@ -328,7 +328,7 @@ def test_snoozed_agent_needs_the_user_again_when_something_changes(
     said: dict[str, object], unread: int, again: bool
 ) -> None:
     before = aside(fleet_of({"a": BLOCKED}, {"a": 1}), "a")
-    after = fleet_of({"a": said}, {"a": unread})._replace(snoozes=before.snoozes)
+    after = fleet_of({"a": said}, {"a": unread}).replace(snoozes=before.snoozes)
     assert (get_reason_agent_needs_user(after, get_roster(after).find("a"), NOW) is not None) is again
 
 
@@ -336,7 +336,7 @@ def test_snoozed_mail_needs_the_user_again_if_it_is_newer_even_at_the_same_count
     before = aside(fleet_of({"me": entry(at=None)}, {"me": 2}), "me")
     assert collect_attention_items(before, NOW) == ()
     newer = MappingProxyType({"me": InboxSummary(MailCountStatus.COUNTED, 2, format_timestamp(NOW - 1))})
-    assert len(collect_attention_items(before._replace(mail=newer), NOW)) == 1
+    assert len(collect_attention_items(before.replace(mail=newer), NOW)) == 1
 
 
 ALL: dict[str, object] = {
@@ -392,16 +392,16 @@ def test_every_word_of_a_filter_must_match(text: str, names: list[str]) -> None:
     ],
 )
 def test_title_contains_the_counts_of_the_header(fleet: Fleet, words: str) -> None:
-    read = fleet._replace(registry=RegistryReadResult(RegistryReadStatus.PRESENT, NOW))
+    read = fleet.replace(registry=RegistryReadResult(RegistryReadStatus.PRESENT, NOW))
     seen = overview.build_agent_list_snapshot(read, UserMarks(), NOW)
     assert overview.format_window_title(read, seen) == words
-    unreadable = read._replace(registry=RegistryReadResult(RegistryReadStatus.UNREADABLE))
+    unreadable = read.replace(registry=RegistryReadResult(RegistryReadStatus.UNREADABLE))
     nobody = overview.AgentListSnapshot({}, 0)
     assert overview.format_window_title(unreadable, nobody).endswith(": the address book cannot be read")
     assert overview.format_window_title(unreadable, overview.AgentListSnapshot({}, 1)).endswith(
         ": 1 needs you, the address book cannot be read"
     ), "a need on another machine is still known"
-    assert overview.format_window_title(read._replace(registry=RegistryReadResult()), nobody) in {"sot box", "sot"}
+    assert overview.format_window_title(read.replace(registry=RegistryReadResult()), nobody) in {"sot box", "sot"}
 
 
 def test_explanation_gives_the_run_state_of_a_terminal_on_this_machine() -> None:
@@ -423,7 +423,7 @@ def test_terminal_is_classed_as_an_agent_a_shell_or_a_command(agent: str, kind: 
 
 def test_explanation_says_why_and_since_when_an_agent_was_not_woken_and_gives_its_root() -> None:
     fleet = fleet_of({"a": IDLE | {"root": "/src/a"}, "b": IDLE})
-    fleet = fleet._replace(mail_notice_failures=MappingProxyType({"a": MailNoticeFailure("it types", NOW - 120)}))
+    fleet = fleet.replace(mail_notice_failures=MappingProxyType({"a": MailNoticeFailure("it types", NOW - 120)}))
     told = {reason.label: reason.text for reason in explain_agent_state(fleet, get_roster(fleet).find("a"), NOW)}
     assert (told["wake"], told["root"]) == ("not notified of its messages: it types, for 2m", "/src/a")
     told = {reason.label: reason.text for reason in explain_agent_state(fleet, get_roster(fleet).find("b"), NOW)}

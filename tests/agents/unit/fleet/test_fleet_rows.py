@@ -46,11 +46,11 @@ def fleet_of(*rows: RowSnapshot, **entries: dict[str, object]) -> Fleet:
         pytest.param(API, {"api": entry()}, True, id="an entry of its label's name"),
         pytest.param(API, {"api_box": entry(workspace_id="ws-api-1")}, False, id="an entry that names it"),
         pytest.param(API, {"api_box": entry(host="mac", workspace_id="ws-api-1")}, True, id="one of another box"),
-        pytest.param(API._replace(handle="api-box"), {"api_box": entry()}, False, id="an unbound one with its handle"),
+        pytest.param(API.replace(handle="api-box"), {"api_box": entry()}, False, id="an unbound one with its handle"),
         pytest.param(
-            API._replace(handle="api-box"), {"api_box": entry(workspace_id="ws-old-9")}, True, id="one of another row"
+            API.replace(handle="api-box"), {"api_box": entry(workspace_id="ws-old-9")}, True, id="one of another row"
         ),
-        pytest.param(API._replace(handle="api-box"), {"api_box": entry(host="mac")}, True, id="its handle elsewhere"),
+        pytest.param(API.replace(handle="api-box"), {"api_box": entry(host="mac")}, True, id="its handle elsewhere"),
     ],
 )
 def test_terminal_with_a_registry_entry_has_no_separate_line(
@@ -70,11 +70,11 @@ def test_terminal_with_a_registry_entry_has_no_separate_line(
     ("row", "state", "summary"),
     [
         (API, State.SILENT, "no status reported yet"),
-        (API._replace(phase="starting"), State.SILENT, "no status reported yet"),
-        (API._replace(phase="unreachable"), State.SILENT, "unreachable · no status reported yet"),
-        (API._replace(phase="stopped"), State.ENDED, "it is not running"),
-        (API._replace(phase="ended_no_respawn", end_reason="exit 3"), State.ENDED, "its run has ended: exit 3"),
-        (API._replace(phase="terminal", start_error="crashed"), State.ENDED, "it was given up: crashed"),
+        (API.replace(phase="starting"), State.SILENT, "no status reported yet"),
+        (API.replace(phase="unreachable"), State.SILENT, "unreachable · no status reported yet"),
+        (API.replace(phase="stopped"), State.ENDED, "it is not running"),
+        (API.replace(phase="ended_no_respawn", end_reason="exit 3"), State.ENDED, "its run has ended: exit 3"),
+        (API.replace(phase="terminal", start_error="crashed"), State.ENDED, "it was given up: crashed"),
     ],
     ids=lambda one: one.phase if isinstance(one, RowSnapshot) else "",
 )
@@ -109,7 +109,7 @@ def test_line_shows_ended_once_its_run_is_over_whatever_it_last_reported() -> No
 def test_blocked_agent_no_longer_needs_the_user_once_its_run_is_over() -> None:
     blocked = entry(workspace_id=OVER.id, state="blocked", summary="which?", question="which?")
     assert collect_attention_items(fleet_of(OVER, web_box=blocked), NOW) == ()
-    going = OVER._replace(phase="ready", end_reason="")
+    going = OVER.replace(phase="ready", end_reason="")
     assert [need.agent.address for need in collect_attention_items(fleet_of(going, web_box=blocked), NOW)] == [
         "web-box"
     ]
@@ -117,7 +117,7 @@ def test_blocked_agent_no_longer_needs_the_user_once_its_run_is_over() -> None:
 
 def test_terminals_without_an_entry_sort_among_the_others_by_state_and_name() -> None:
     silent = API
-    ended = OVER._replace(handle="")
+    ended = OVER.replace(handle="")
     fleet = fleet_of(silent, ended, zeta=entry(), anna=entry(state="idle"), gone=entry(7200))
     assert tuple(agent.wire_key for agent in sort_agents(fleet, NOW)) == (
         "anna",
@@ -139,7 +139,7 @@ def test_terminals_without_an_entry_sort_among_the_others_by_state_and_name() ->
     ],
 )
 def test_filter_finds_terminals_without_an_entry_by_the_same_words(text: str, found: list[str]) -> None:
-    fleet = fleet_of(API, OVER._replace(handle=""), anna=entry(state="idle"))
+    fleet = fleet_of(API, OVER.replace(handle=""), anna=entry(state="idle"))
     every = overview.build_agent_list_snapshot(fleet, UserMarks(), NOW).entries.values()
     assert [line.agent.wire_key for line in filter_agent_list(fleet, every, text, NOW)] == found
 
@@ -208,7 +208,7 @@ def test_json_gives_null_for_a_version_that_not_every_reader_can_hold_as_a_numbe
     version: object, told: object
 ) -> None:
     fleet = fleet_of()
-    fleet = fleet._replace(registry=fleet.registry._replace(version=version))
+    fleet = fleet.replace(registry=fleet.registry.replace(version=version))
     assert as_json.serialize_fleet(fleet, NOW)["protocol_version"] == told
 
 
@@ -218,20 +218,20 @@ def test_json_gives_null_and_a_reason_instead_of_0_for_uncounted_mail() -> None:
         "anna": InboxSummary(MailCountStatus.COUNTED, 3),
     }
     fleet = fleet_of(anna=entry(state="idle"), me=entry())
-    told = as_json.serialize_fleet(fleet._replace(mail=MappingProxyType(mail)), NOW)
+    told = as_json.serialize_fleet(fleet.replace(mail=MappingProxyType(mail)), NOW)
     by_handle = {one["handle"]: one["mail"] for one in told["agents"]}
     assert told["counts"]["mail"] is None
     shown = {name: (one["counted"], one["unread"], one["words"]) for name, one in by_handle.items()}
     assert shown == {"me": (False, None, "no such disk"), "anna": (True, 3, None)}
     mail["me"] = InboxSummary(MailCountStatus.COUNTED, 2)
-    assert as_json.serialize_fleet(fleet._replace(mail=MappingProxyType(mail)), NOW)["counts"]["mail"] == 2
+    assert as_json.serialize_fleet(fleet.replace(mail=MappingProxyType(mail)), NOW)["counts"]["mail"] == 2
 
 
 def test_json_gives_no_age_for_a_free_registry_lock() -> None:
     fleet = fleet_of()
     for phase, age in ((RegistryLockPhase.FREE, None), (RegistryLockPhase.HELD, 42)):
         lock = RegistryLockState(phase, age_s=30.0, inspected_at=NOW - 12)
-        assert as_json.serialize_fleet(fleet._replace(lock=lock), NOW)["registry_lock"]["age_s"] == age
+        assert as_json.serialize_fleet(fleet.replace(lock=lock), NOW)["registry_lock"]["age_s"] == age
 
 
 NEW = RowSnapshot("ws-web-2", "web", "Web", "/src/web", "claude", "ready", "web-box", is_agent=True, started_at=NOW - 1)
@@ -243,16 +243,16 @@ UNREAD = MappingProxyType({"web-box": InboxSummary(count_status=MailCountStatus.
     ("rows", "fields"),
     [
         pytest.param([NEW], REGISTERED, id="new"),
-        pytest.param([NEW._replace(started_at=0.0)], REGISTERED, id="under an older daemon"),
+        pytest.param([NEW.replace(started_at=0.0)], REGISTERED, id="under an older daemon"),
         pytest.param([], REGISTERED | {"host": "far"}, id="on another machine"),
         pytest.param([NEW], entry(7200, workspace_id=NEW.id), id="run again"),
         pytest.param(
-            [NEW._replace(phase="starting", started_at=0.0)], entry(7200, workspace_id=NEW.id), id="no run yet"
+            [NEW.replace(phase="starting", started_at=0.0)], entry(7200, workspace_id=NEW.id), id="no run yet"
         ),
     ],
 )
 def test_newly_started_agent_is_starting_and_needs_nobody(rows, fields):
-    fleet = fleet_of(*rows, web_box=fields)._replace(mail=UNREAD)
+    fleet = fleet_of(*rows, web_box=fields).replace(mail=UNREAD)
     line = overview.build_agent_list_snapshot(fleet, UserMarks(), NOW).entries[get_roster(fleet).find("web-box").id]
     assert (line.state_label, line.why) == ("Starting", None)
     listed = as_json.serialize_agent(fleet, line.agent, NOW)
@@ -266,7 +266,7 @@ def test_newly_started_agent_is_starting_and_needs_nobody(rows, fields):
         (NEW, REGISTERED | {"last_seen": format_timestamp(NOW)}, 30, "No status"),
         (NEW, REGISTERED, 70, "Starting"),
         (NEW, REGISTERED, 90, "Offline"),
-        (NEW._replace(phase="ended_no_respawn", end_reason="exit 3"), REGISTERED, 0, "Ended"),
+        (NEW.replace(phase="ended_no_respawn", end_reason="exit 3"), REGISTERED, 0, "Ended"),
     ],
 )
 def test_new_agent_is_no_longer_starting_if_it_stays_silent_or_ends(row, fields, age, label):

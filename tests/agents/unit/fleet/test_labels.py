@@ -66,18 +66,18 @@ def test_chosen_address_is_kept_as_the_name(handle, name):
 
 @pytest.mark.parametrize("folder", ["/src/shop", "/src/shop/web"])
 def test_name_stays_when_a_session_is_titled_cleared_or_joins(folder):
-    session = SHOP._replace(folder=folder)
+    session = SHOP.replace(folder=folder)
     before = listed(session)
     assert before == [folder.rpartition("/")[2]]
-    assert listed(session._replace(name="coupons", title="Coupons")) == before
-    assert listed(session._replace(id="cccc-3333", name="shop-17")) == before
+    assert listed(session.replace(name="coupons", title="Coupons")) == before
+    assert listed(session.replace(id="cccc-3333", name="shop-17")) == before
     for handle in ("shop-box", "shop-term2-box"):
         assert listed(RegistryEntry(handle, "box", root="/src/shop"), joined={handle: session}) == before
 
 
 @pytest.mark.parametrize(("handle", "name"), [("shop-cx-box", "shop"), ("reviewer", "reviewer")])
 def test_name_stays_when_a_terminal_joins(handle, name):
-    row = ROW._replace(handle=handle)
+    row = ROW.replace(handle=handle)
     assert listed(row) == listed(row, RegistryEntry(handle, "box", row.id, root=row.root)) == [name]
 
 
@@ -101,10 +101,10 @@ def test_name_that_is_an_address_means_that_agent():
     [
         ((SHOP, CODEX), ["shop~claude", "shop~codex"]),
         ((ROW, SHOP), ["shop", "shop~claude"]),
-        ((SHOP, SHOP._replace(id="other", pid=4207), CODEX), ["shop~4101", "shop~4207", "shop~codex"]),
-        ((SHOP, SHOP._replace(id="other", pid=14101)), ["shop~4101", "shop~14101"]),
-        ([CODEX._replace(id=name, channel=BY_SERVER) for name in ("t-0001", "t-0002")], ["shop~0001", "shop~0002"]),
-        ((SHOP, SHOP._replace(id="other", folder="/old/shop")), ["src/shop", "old/shop"]),
+        ((SHOP, SHOP.replace(id="other", pid=4207), CODEX), ["shop~4101", "shop~4207", "shop~codex"]),
+        ((SHOP, SHOP.replace(id="other", pid=14101)), ["shop~4101", "shop~14101"]),
+        ([CODEX.replace(id=name, channel=BY_SERVER) for name in ("t-0001", "t-0002")], ["shop~0001", "shop~0002"]),
+        ((SHOP, SHOP.replace(id="other", folder="/old/shop")), ["src/shop", "old/shop"]),
         ((RegistryEntry("shop-atlas", "atlas", root="/srv/shop"), SHOP), ["shop@atlas", "shop"]),
         ((RegistryEntry("shop-box", "box", root="/src/shop"), SHOP), ["shop-box", "shop"]),
         ((RegistryEntry("shop", "box", root="/src/shop"), ROW), ["shop", "shop~9f31"]),
@@ -119,24 +119,24 @@ def test_clashing_names_are_made_unique_and_commands_find_them(parts, expected, 
 @pytest.mark.parametrize("machine", ["vm", "Anns-MacBook-Pro"])
 def test_names_show_no_host_if_the_declared_host_differs_from_the_one_in_addresses(machine):
     root = "/src/worktrees/shop-wt-coupons"
-    row = ROW._replace(label="shop-wt-coupons", root=root, handle=names.derive_handle(root, machine, 1))
+    row = ROW.replace(label="shop-wt-coupons", root=root, handle=names.derive_handle(root, machine, 1))
     outside = RegistryEntry(f"notes-term-{names.build_handle_host_suffix(machine)}", "box", root="/src/notes")
     elsewhere = RegistryEntry(f"api-{machine}", "atlas", root="/srv/api")
-    fleet = fleet_of(row, outside, elsewhere)._replace(address_host=machine)
+    fleet = fleet_of(row, outside, elsewhere).replace(address_host=machine)
     assert sorted(labels.get_display_names_by_key(fleet).values()) == [f"api-{machine}", "notes", "shop/coupons"]
 
 
 @pytest.mark.parametrize("folder", ["/src/shop", "/src/shop/web"])
-@pytest.mark.parametrize("other", [CODEX, SHOP._replace(id="bbbb", pid=4207, terminal="pts/4")])
+@pytest.mark.parametrize("other", [CODEX, SHOP.replace(id="bbbb", pid=4207, terminal="pts/4")])
 def test_names_and_order_stay_when_one_of_two_agents_restarts_and_joins(folder, other):
     def shown(fleet):
         entries = overview.build_agent_list_snapshot(fleet, UserMarks(), 0).entries.values()
         return [(entry.name, entry.agent.session.id) for entry in entries]
 
-    first = SHOP._replace(folder=folder, terminal="pts/3")
-    other = other._replace(folder=folder)
+    first = SHOP.replace(folder=folder, terminal="pts/3")
+    other = other.replace(folder=folder)
     entry = RegistryEntry("shop-term-box", "box", root="/src/shop")
-    restarted = fleet_of(entry, other, joined={entry.handle: first._replace(pid=5000)})
+    restarted = fleet_of(entry, other, joined={entry.handle: first.replace(pid=5000)})
     assert shown(restarted) == shown(fleet_of(first, other))
 
 
@@ -148,8 +148,8 @@ def test_names_stay_unique_if_a_qualified_name_equals_another_name():
 
 
 def test_suffix_stays_when_a_session_is_cleared():
-    other = SHOP._replace(id="other", pid=4207)
-    assert listed(SHOP._replace(id="new"), other) == listed(SHOP, other)
+    other = SHOP.replace(id="other", pid=4207)
+    assert listed(SHOP.replace(id="new"), other) == listed(SHOP, other)
 
 
 def test_command_refuses_a_project_with_two_agents_and_names_both(home):
@@ -168,7 +168,7 @@ def test_title_set_by_the_user_wins_and_the_name_stays():
 
 
 def test_json_and_the_filter_include_the_title_of_a_line():
-    fleet = fleet_of(CODEX, SHOP._replace(folder="/src/docs"))
+    fleet = fleet_of(CODEX, SHOP.replace(folder="/src/docs"))
     described = next(line for line in as_json.serialize_fleet(fleet, 0)["sessions"] if line["agent"] == "codex")
     assert [described[key] for key in ("listed_as", "title", "place")] == ["shop", "Rate limiter", "tmux 2:api"]
     lines = overview.build_agent_list_snapshot(fleet, UserMarks(), 0).entries.values()

@@ -187,7 +187,7 @@ def test_scan_takes_no_lock_and_opens_no_file(home: CommHome, lockers: list[Lock
     lockers.append(holder := Locker(inbox_file(home, "a.lock"), _WRITER))
     assert holder.says() == "held"
     disk = Watching()
-    assert len(proc_locks.scan_inbox_locks(home._replace(disk=disk)).held) == 1
+    assert len(proc_locks.scan_inbox_locks(home.replace(disk=disk)).held) == 1
     assert [path for path in disk.paths_opened if not path.startswith("/proc/")] == []
 
 
@@ -228,12 +228,12 @@ UNSEEN = [
 def test_scan_says_which_holders_it_cannot_see(home: CommHome, mountinfo: bytes, namespace: str, words: str) -> None:
     """Unknown is said: an empty list is no proof that nobody holds a lock."""
     procs = FakeMachine(namespace=namespace).start()
-    seen = proc_locks.scan_inbox_locks(home._replace(disk=Told(b"", mountinfo), procs=procs))
+    seen = proc_locks.scan_inbox_locks(home.replace(disk=Told(b"", mountinfo), procs=procs))
     assert (seen.held, seen.unknown, seen.unseen) == ((), "", words)
 
 
 def test_locks_are_unknown_if_the_lock_list_cannot_be_read(home: CommHome) -> None:
-    seen = proc_locks.scan_inbox_locks(home._replace(disk=Told(None)))
+    seen = proc_locks.scan_inbox_locks(home.replace(disk=Told(None)))
     assert (seen.held, seen.unknown) == ((), "the kernel's list could not be read: Permission denied")
 
 
@@ -253,9 +253,9 @@ def test_scan_looks_for_both_devices_if_the_mount_and_stat_disagree(home: CommHo
     mountinfo = b"27 1 0:99 / / rw,relatime - btrfs /dev/vda rw\n"
     machine = FakeMachine()
     machine.start(4121)
-    (hold,) = proc_locks.scan_inbox_locks(home._replace(disk=Told(listing, mountinfo), procs=machine.start())).held
+    (hold,) = proc_locks.scan_inbox_locks(home.replace(disk=Told(listing, mountinfo), procs=machine.start())).held
     assert [one.pid for one in hold.holders] == [4121]
-    assert proc_locks.scan_inbox_locks(home._replace(disk=Told(listing), procs=machine.start())).held == ()
+    assert proc_locks.scan_inbox_locks(home.replace(disk=Told(listing), procs=machine.start())).held == ()
 
 
 def test_age_of_a_hold_grows_while_it_lasts_and_restarts_with_a_new_holder() -> None:
@@ -301,6 +301,6 @@ def test_lock_without_a_pid_leads_to_no_process_lookup_and_no_advice_to_kill(
         (4121, ProcessUsingInboxLock(4121, writes=True, start="101")),
     ):
         listing = f"1: FLOCK  ADVISORY  WRITE {pid} {place} 0 EOF\n".encode()
-        (hold,) = proc_locks.scan_inbox_locks(home._replace(disk=Told(listing), procs=machine.start())).held
-        assert hold.holders[0]._replace(name="") == known
+        (hold,) = proc_locks.scan_inbox_locks(home.replace(disk=Told(listing), procs=machine.start())).held
+        assert hold.holders[0].replace(name="") == known
         assert ("kill" in proc_locks.suggest_fix_for_stuck_lock(hold)) is (pid > 0)

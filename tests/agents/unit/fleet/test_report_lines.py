@@ -48,7 +48,7 @@ def show(*turns, entry=None, ended_at=-20):
     """Return a fleet with a Codex that has had these turns, and that agent."""
     summary = summarise_records(write_log(*turns), codex_log.FORMAT)
     session = summary.fill_session_from_summary(Session("codex", "c1", row="r", transcript="/log"), 0)
-    session = session._replace(unseen=LastSeenTurnTimes(0, {}).has_unseen_turn(session))
+    session = session.replace(unseen=LastSeenTurnTimes(0, {}).has_unseen_turn(session))
     row = make_row(agent="codex", handle="h", report=StatusReport(DONE, "", REPORT, NOW + ended_at, app="codex"))
     entry = make_entry(**{"workspace_id": "r", "status_at": "", **(entry or {})})
     fleet = make_fleet(row, entry, sessions={"row:r": session})
@@ -113,7 +113,7 @@ def test_reply_key_sends_a_prompt_because_a_message_would_leave_the_question_ope
 def test_wait_goes_on_until_the_log_has_shown_the_answer():
     fleet, agent = show(("Go", ASKS), ended_at=0)
     unread = Session("codex", "c1", row="r", transcript="/log", report=StatusReport(WORKING))
-    fleet = fleet._replace(sessions={"row:r": unread})
+    fleet = fleet.replace(sessions={"row:r": unread})
     agent = get_roster(fleet).find("h")
     assert [wait(fleet, agent), wait(fleet, agent, NOW + 10)] == [None, "done"]
 
@@ -132,8 +132,8 @@ def test_question_is_pushed_once_and_snoozed_until_there_is_another():
 def test_question_that_hooks_have_recorded_is_pushed_unless_they_push(hooks_push, count):
     entry = {"state": State.BLOCKED, "question": "merge it?", "status_at": stamp(-60)}
     fleet, agent = show(("Go", ASKS), entry=entry)
-    row = agent.row._replace(agent="claude", report=agent.row.report._replace(app="claude-code"))
-    fleet = fleet._replace(rows={"r": row}, sessions={"row:r": agent.session._replace(agent="claude")})
+    row = agent.row.replace(agent="claude", report=agent.row.report.replace(app="claude-code"))
+    fleet = fleet.replace(rows={"r": row}, sessions={"row:r": agent.session.replace(agent="claude")})
     assert len(list_pushes(fleet, hooks_push)) == count
 
 
@@ -162,5 +162,5 @@ def test_report_line_on_the_screen_of_a_defined_agent_counts_and_finishes_its_tu
 def test_new_engine_finds_a_question_behind_a_long_turn_of_mail(tmp_path):
     log = tmp_path / "log"
     log.write_bytes(write_log(("Go", f"{'a' * 100_000}\n{ASKS}"), (NOTICE, "Noted")))
-    rules = codex_log.FORMAT._replace(is_complete=lambda summary: summary.is_last_turn_outcome_known)
+    rules = codex_log.FORMAT.replace(is_complete=lambda summary: summary.is_last_turn_outcome_known)
     assert TranscriptFollower(Disk()).read_summary(str(log), rules).report_line == "SITREP-QUESTION: merge it?"

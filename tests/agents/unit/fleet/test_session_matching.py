@@ -80,9 +80,9 @@ def test_container_session_is_not_matched_to_a_terminal_that_runs_another_agent(
 @pytest.mark.parametrize(
     ("sessions", "links"),
     [
-        ([SESSION, SESSION._replace(id="t", pid=6)], {}),
-        ([SESSION._replace(elsewhere=True)], {}),
-        ([SESSION._replace(elsewhere=True)], {"h": HandleSessionLink("s")}),
+        ([SESSION, SESSION.replace(id="t", pid=6)], {}),
+        ([SESSION.replace(elsewhere=True)], {}),
+        ([SESSION.replace(elsewhere=True)], {"h": HandleSessionLink("s")}),
     ],
 )
 def test_address_that_two_sessions_or_a_container_session_could_own_goes_to_none(sessions, links):

@@ -35,7 +35,7 @@ def test_missing_file_means_no_snoozes_and_is_not_created(home: CommHome) -> Non
 
 
 def test_snoozes_of_two_comm_homes_are_both_kept(home: CommHome) -> None:
-    other = home._replace(path="/elsewhere")
+    other = home.replace(path="/elsewhere")
     snoozes.write_snoozes(home, os.environ, {"a": MARK})
     snoozes.write_snoozes(other, os.environ, {"b": MARK})
     assert (
@@ -86,7 +86,7 @@ def test_failed_write_is_reported_and_keeps_the_old_snoozes(home: CommHome, step
                 raise OSError(28, "No space left on device")
             raise FileNotFoundError(2, "No such file or directory")
 
-    broken = home._replace(disk=Failing())
+    broken = home.replace(disk=Failing())
     if step != "mkdir":
         snoozes.write_snoozes(home, os.environ, {"a": MARK})
     before = snoozes.read_snoozes(home, os.environ)

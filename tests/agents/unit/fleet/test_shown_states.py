@@ -116,7 +116,7 @@ def test_damaged_overdue_or_unreachable_agent_is_not_shown_as_starting(part, sta
 
 @pytest.mark.parametrize(("pid", "state"), [(5, State.BLOCKED), (6, State.WORKING)])
 def test_request_whose_hook_hides_the_dialog_blocks_only_its_own_process(pid, state):
-    fleet = make_fleet(make_row("working"), sessions={"row:r": SESSION}, requests={"q": REQUEST._replace(pid=pid)})
+    fleet = make_fleet(make_row("working"), sessions={"row:r": SESSION}, requests={"q": REQUEST.replace(pid=pid)})
     assert first(fleet).status(NOW).state is state
 
 
@@ -143,14 +143,14 @@ def test_advice_does_not_suggest_killing_a_lock_holder_that_has_ended():
 
 
 def test_old_note_is_not_shown_if_there_is_a_transcript():
-    session = SESSION._replace(report=StatusReport("working"), transcript="/log")
+    session = SESSION.replace(report=StatusReport("working"), transcript="/log")
     assert first(make_fleet(make_entry(note="from last week"), sessions={"h": session})).status(NOW).summary == ""
 
 
 def test_reset_time_of_a_limit_is_unknown_if_no_window_is_used_up_now():
     windows = (RateLimitWindow(300, 100, NOW - 9000, NOW), RateLimitWindow(10080, 40, NOW + 9000, NOW))
     fleet = make_fleet(
-        make_row("error", summary=LIMIT), sessions={"row:r": SESSION._replace(usage=SessionUsage(windows=windows))}
+        make_row("error", summary=LIMIT), sessions={"row:r": SESSION.replace(usage=SessionUsage(windows=windows))}
     )
     assert first(fleet).status(NOW).until == 0
 
@@ -178,9 +178,9 @@ def test_high_usage_is_highlighted():
 
 def test_json_gives_no_address_or_review_to_an_agent_that_has_none():
     listed = agents({"far": entry(host="laptop", root="/src/api")})
-    shown = Scene({"api": "? make"}).fleet._replace(registry_entries=listed)
+    shown = Scene({"api": "? make"}).fleet.replace(registry_entries=listed)
     far = get_roster(shown).find("far")
-    shown = shown._replace(reviews={far.work_folder: AgentReview("1", "done")})
+    shown = shown.replace(reviews={far.work_folder: AgentReview("1", "done")})
     assert as_json.serialize_agent(shown, far, NOW)["review"] is None
     assert [need["handle"] for need in as_json.serialize_fleet(shown, NOW)["needs_you"]] == [None]
 
@@ -188,7 +188,7 @@ def test_json_gives_no_address_or_review_to_an_agent_that_has_none():
 def test_limit_that_an_agent_reports_again_after_its_reset_is_not_announced_twice():
     def list_notices(since, reported):
         limited = session("error", LIMIT, usage=SessionUsage(refused_until=NOW - 100))
-        limited = limited._replace(report=limited.report._replace(since=since))
+        limited = limited.replace(report=limited.report.replace(since=since))
         return list(find_unreported_usage_limits(make_fleet(sessions={OUTSIDE: limited}), NOW, reported))
 
     (notice,) = list_notices(NOW - 1000, ())

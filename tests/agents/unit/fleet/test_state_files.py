@@ -35,7 +35,7 @@ def test_failure_to_save_marks_is_reported(scene):
 
 
 def test_recovery_commands_quote_names_with_shell_characters(scene):
-    home = scene.home._replace(path=f"{scene.folder}/a;b")
+    home = scene.home.replace(path=f"{scene.folder}/a;b")
     old_home = f"{scene.folder}/old home"
     scene.write(f"{paths.row_config_folder(scene.environ, 'a;b')}/r.toml", 'workspace_id = "r"')
     scene.write(f"{paths.row_folder(scene.environ, 'r')}/file")
@@ -52,7 +52,7 @@ def test_recovery_commands_quote_names_with_shell_characters(scene):
 
 def test_saving_snoozes_and_unopened_mail_keeps_those_of_another_comm_home(scene):
     state = paths.tui_state_folder(scene.environ)
-    other = scene.home._replace(path=f"{scene.folder}/other")
+    other = scene.home.replace(path=f"{scene.folder}/other")
     for home in (other, scene.home):
         snoozes.write_snoozes(home, scene.environ, {"h": AgentStateWhenSnoozed()})
         unopened_mail.write_unopened_messages(home, state, {"me": [unopened_mail.UnopenedMessage(1, "m", "")]})

@@ -75,6 +75,6 @@ def test_wait_ends_when_nobody_is_there_but_not_at_an_error_that_will_be_retried
 
     assert wait(fleet(registry_entries=agents({"operator-box": entry(seen=90_000)})), "operator-box") == "ended"
     shown = Scene({"api": "o"}).fleet
-    shown = shown._replace(rows={"api": shown.rows["api"]._replace(report=StatusReport(ERROR, "Busy", REPORT, NOW))})
-    retrying = shown._replace(queues={"row:api": PromptQueue(continuation=Continuation(NOW + 60))})
+    shown = shown.replace(rows={"api": shown.rows["api"].replace(report=StatusReport(ERROR, "Busy", REPORT, NOW))})
+    retrying = shown.replace(queues={"row:api": PromptQueue(continuation=Continuation(NOW + 60))})
     assert [wait(shown, "api-box"), wait(retrying, "api-box")] == ["failed", None]

@@ -27,18 +27,18 @@ OUTSIDE = "session:claude:s"
 
 def in_terminals(state, since, says="text", ids=("r",), **more):
     row = RowSnapshot("", "", "api", "/", "claude", "ready", report=StatusReport(state, says, REPORT, NOW + since))
-    return EMPTY._replace(rows={name: row._replace(id=name, **more) for name in ids})
+    return EMPTY.replace(rows={name: row.replace(id=name, **more) for name in ids})
 
 
 def outside(state, since, key="session:claude:s"):
-    return EMPTY._replace(
+    return EMPTY.replace(
         sessions={key: Session("claude", "s", report=StatusReport(state, "", FILE, NOW + since), pid=7)}
     )
 
 
 def joined(fleet, since=0, **fields):
     stamp = format_timestamp(NOW + since)
-    return fleet._replace(
+    return fleet.replace(
         registry_entries={"api": RegistryEntry("api", "box", last_seen=stamp, status_at=stamp, **fields)}
     )
 
@@ -154,7 +154,7 @@ def test_failure_is_held_back_from_the_settled_needs_until_it_has_a_reason(reaso
 def test_background_command_expires_even_if_only_time_passes():
     row = in_terminals("done", 1).rows["r"]
     command = BackgroundTask("c", "working", "make watch", NOW + 1, command=True)
-    fleet = EMPTY._replace(rows={"r": row._replace(report=row.report._replace(parts=(command,)))})
+    fleet = EMPTY.replace(rows={"r": row.replace(report=row.report.replace(parts=(command,)))})
     tracker = TurnTracker(EMPTY, NOW, ())
     steps = [
         [event.kind for event in tracker.update(fleet, NOW + later) if event.kind in STEPS]
@@ -214,7 +214,7 @@ def test_foreign_old_or_repeated_change_is_not_an_event(before, after):
 @pytest.mark.guard
 def test_old_mail_does_not_raise_a_new_alert_when_it_is_first_counted():
     uncounted = make_fleet(make_entry("me"), operator="me")
-    assert list_news(uncounted, uncounted._replace(mail={"me": InboxSummary(unread=1)}), [Turn.NEEDS]) == []
+    assert list_news(uncounted, uncounted.replace(mail={"me": InboxSummary(unread=1)}), [Turn.NEEDS]) == []
 
 
 @pytest.mark.guard

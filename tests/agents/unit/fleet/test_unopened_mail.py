@@ -49,7 +49,7 @@ def test_unopened_messages_are_read_back_and_addresses_without_any_are_left_out(
 
 
 def test_unopened_mail_of_two_comm_homes_is_kept_and_an_empty_list_is_removed(home: CommHome, state: str) -> None:
-    other = home._replace(path=home.path.replace("comm", "other"))
+    other = home.replace(path=home.path.replace("comm", "other"))
     unopened_mail.write_unopened_messages(home, state, {"a": [ONE]})
     unopened_mail.write_unopened_messages(other, state, {"a": [TWO]})
     assert (unopened_mail.read_unopened_messages(home, state), unopened_mail.read_unopened_messages(other, state)) == (
@@ -77,7 +77,7 @@ def test_disk_failure_is_reported_and_keeps_the_old_unopened_mail(home: CommHome
 
     unopened_mail.write_unopened_messages(home, state, {"a": [ONE]})
     with pytest.raises(UnreadableError) as raised:
-        unopened_mail.write_unopened_messages(home._replace(disk=Full()), state, {"a": [TWO]})
+        unopened_mail.write_unopened_messages(home.replace(disk=Full()), state, {"a": [TWO]})
     assert raised.value.message == f"{state}/{unopened_mail.FILE} could not be written: No space left on device"
     assert unopened_mail.read_unopened_messages(home, state) == {"a": (ONE,)}
 
@@ -85,10 +85,10 @@ def test_disk_failure_is_reported_and_keeps_the_old_unopened_mail(home: CommHome
 def test_line_that_a_shortened_inbox_no_longer_has_is_not_counted_as_unopened() -> None:
     mail = InboxSummary(MailCountStatus.COUNTED, total=7)
     assert unopened_mail.with_unopened_message_count(mail, (ONE, TWO))[5:7] == (2, ONE.at)
-    assert unopened_mail.with_unopened_message_count(mail._replace(total=6), (ONE, TWO))[5:7] == (1, ONE.at)
-    assert unopened_mail.with_unopened_message_count(mail._replace(total=0), (ONE, TWO))[5:7] == (0, "")
+    assert unopened_mail.with_unopened_message_count(mail.replace(total=6), (ONE, TWO))[5:7] == (1, ONE.at)
+    assert unopened_mail.with_unopened_message_count(mail.replace(total=0), (ONE, TWO))[5:7] == (0, "")
     assert unopened_mail.with_unopened_message_count(
-        mail._replace(total=0, count_status=MailCountStatus.BUSY), (ONE, TWO)
+        mail.replace(total=0, count_status=MailCountStatus.BUSY), (ONE, TWO)
     )[5:7] == (
         2,
         ONE.at,

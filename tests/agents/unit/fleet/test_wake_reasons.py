@@ -32,7 +32,7 @@ def test_fresh_wake_reasons_are_read_back_for_their_own_comm_home(home: CommHome
     assert mail_notice_failures.read_mail_notice_failures(home, os.environ) == {}
     mail_notice_failures.write_mail_notice_failures(home, os.environ, {"h": WHY})
     assert mail_notice_failures.read_mail_notice_failures(home, os.environ) == {"h": WHY}
-    assert mail_notice_failures.read_mail_notice_failures(home._replace(path="/elsewhere"), os.environ) == {}
+    assert mail_notice_failures.read_mail_notice_failures(home.replace(path="/elsewhere"), os.environ) == {}
     mail_notice_failures.write_mail_notice_failures(home, os.environ, {})
     assert mail_notice_failures.read_mail_notice_failures(home, os.environ) == {}
 
@@ -64,7 +64,7 @@ def test_disk_failure_is_reported_and_keeps_the_old_unopened_mail(home: CommHome
 
     mail_notice_failures.write_mail_notice_failures(home, os.environ, {"h": WHY})
     with pytest.raises(UnreadableError) as raised:
-        mail_notice_failures.write_mail_notice_failures(home._replace(disk=Full()), os.environ, {})
+        mail_notice_failures.write_mail_notice_failures(home.replace(disk=Full()), os.environ, {})
     assert (
         raised.value.message
         == f"{paths.mail_notice_failures_path(os.environ)} could not be written: No space left on device"

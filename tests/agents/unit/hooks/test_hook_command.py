@@ -71,9 +71,7 @@ def test_prompt_hook_leaves_the_status_alone_if_it_is_off_or_the_event_is_not_fo
         hook("prompt", prompt="go")
     with monkeypatch.context() as patch:
         resolve = session_identity.resolve_identity
-        patch.setattr(
-            session_identity, "resolve_identity", lambda *args: resolve(*args)._replace(refusal="a sub-agent")
-        )
+        patch.setattr(session_identity, "resolve_identity", lambda *args: resolve(*args).replace(refusal="a sub-agent"))
         hook("prompt", prompt="go")
     is_taken = replace(handle_links, "is_handle_used_by_other_agent", result=True)
     hook("prompt", prompt="go")

@@ -15,7 +15,7 @@ __all__ = ["scene"]
 pytestmark = pytest.mark.guard
 
 
-CLAUDE = claude.TABLE._replace(managed_settings=(), search=())
+CLAUDE = claude.TABLE.replace(managed_settings=(), search=())
 SETTINGS = ".claude/settings.json"
 ACCOUNT_SETTINGS = ".claude-auth/work/settings.json"
 

@@ -16,11 +16,11 @@ __all__ = ["scene"]
 pytestmark = pytest.mark.guard
 
 
-CLAUDE = claude.TABLE._replace(managed_settings=(), search=())
+CLAUDE = claude.TABLE.replace(managed_settings=(), search=())
 
 
 def launch(scene, table, *argv):
-    table = table._replace(start=argv, managed_settings=(), search=())
+    table = table.replace(start=argv, managed_settings=(), search=())
     return row_setup.build_launch_arguments(scene.home, table, scene.environ, f"{scene.user_home}/shop")
 
 
@@ -47,7 +47,7 @@ def test_our_start_options_do_not_override_one_that_the_user_gave(scene, table, 
 )
 def test_claude_gets_no_server_with_which_it_would_refuse_to_start(scene, monkeypatch, name, contents, has_tools):
     scene.write(f"admin/{name}", contents)
-    table = CLAUDE._replace(managed_settings=(f"{scene.user_home}/admin/managed-settings.json",))
+    table = CLAUDE.replace(managed_settings=(f"{scene.user_home}/admin/managed-settings.json",))
     monkeypatch.setattr(claude, "TABLE", table)
     argv = row_setup.build_launch_arguments(scene.home, table, scene.environ, "/shop")
     variables = row_setup.build_launch_env_variables(scene.home, table, scene.environ, "/shop")

@@ -114,7 +114,7 @@ def test_turn_is_held_only_once_if_nothing_can_be_saved(session: JoinedSession) 
     """With a full disk the turn goes on: an agent without a bound of its own would be held without end."""
     session.register(floor="user")
     session.write_inbox("peer")
-    session.home = session.home._replace(disk=_Full())
+    session.home = session.home.replace(disk=_Full())
     assert session.assert_turn_continues() == MAIL
     assert session.assert_turn_ends(held_before=True) == ()
     assert session.own_entry["state"] == "done"
@@ -136,7 +136,7 @@ def test_partly_saved_hold_is_discarded_and_the_turn_goes_on(
     session.enable_inbox_locks()
     session.register()
     session.write_inbox("peer")
-    session.home = session.home._replace(disk=_FullForMail())
+    session.home = session.home.replace(disk=_FullForMail())
     assert session.assert_turn_ends(held_before=True) == ()
     assert not [name for name in os.listdir(session.home.state_folder) if "tick" in name]
 
@@ -343,7 +343,7 @@ def test_two_concurrent_scratch_writes_both_succeed(session: JoinedSession) -> N
             super().mkdir(path)
             super().mkdir(path)
 
-    home = session.home._replace(disk=Racing())
+    home = session.home.replace(disk=Racing())
     assert scratch.write_file(home, "x.tick", "1")
     assert scratch.read_file(home, "x.tick") == "1"
 

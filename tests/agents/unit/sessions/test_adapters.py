@@ -27,7 +27,7 @@ def test_trust_is_unknown_if_the_settings_are_damaged(scene, agent, file):
     [({}, "bypassPermissions", "asks you once"), ({"permissions": {"disableAutoMode": "disable"}}, "auto", "disabled")],
 )
 def test_unattended_mode_that_would_still_ask_is_reported(scene, monkeypatch, settings, mode, warning):
-    monkeypatch.setattr(claude, "TABLE", claude.TABLE._replace(managed_settings=()))
+    monkeypatch.setattr(claude, "TABLE", claude.TABLE.replace(managed_settings=()))
     scene.write(".claude/settings.json", settings)
     assert warning in get_adapter("claude").describe_stops(scene.environ, "/p", ["--permission-mode", mode])
 
@@ -43,6 +43,6 @@ def test_trust_in_a_parent_folder_does_not_extend_into_a_repository(scene):
 
 @pytest.mark.parametrize("auto_mode", ["", "disable"])
 def test_offer_of_auto_mode_is_not_announced_if_that_mode_is_disabled(scene, monkeypatch, auto_mode):
-    monkeypatch.setattr(claude, "TABLE", claude.TABLE._replace(managed_settings=()))
+    monkeypatch.setattr(claude, "TABLE", claude.TABLE.replace(managed_settings=()))
     scene.write(".claude/settings.json", {"permissions": {"defaultMode": "plan", "disableAutoMode": auto_mode}})
     assert bool(get_adapter("claude").find_first_question(scene.environ, "/p")) == (not auto_mode)

@@ -98,7 +98,7 @@ def test_plan_is_not_offered_if_its_menu_may_be_closed(scene, fields, screen, is
     log = open_thread(scene, event("item_completed", item={"type": "Plan", "text": "Step 1"}))
     scene.write_program("tmux", f"echo '{screen}'")
     session = Session("codex", "t1", transcript=str(log), finished=NOW, tmux_socket=screen and f"{scene.folder}/tmux")
-    plan = codex_files.find_pending_plan(CachedFileReader(scene.home.disk), session._replace(**fields), scene.environ)
+    plan = codex_files.find_pending_plan(CachedFileReader(scene.home.disk), session.replace(**fields), scene.environ)
     assert bool(plan) == is_offered
 
 
@@ -253,7 +253,7 @@ def test_answer_is_not_sent_without_its_text_if_the_text_is_refused(server, clie
     request = ask(server, client)
     server.refused.add("turn/steer")
     with pytest.raises(RefusedError):
-        client.answer_request(request, YES._replace(words="only in src"))
+        client.answer_request(request, YES.replace(words="only in src"))
     assert "answer" not in server.sent
     assert server.params["turn/steer"]["expectedTurnId"] == "u"
 

@@ -256,7 +256,7 @@ FIRST, SECOND = (
         ([FIRST], [("old", 1, 50), ("a", 101, 200), ("b", 300, 310)], {1: "b"}),
         ([FIRST, SECOND], [("a", 101, 900), ("b", 502, 600)], {1: "a", 2: "b"}),
         ([FIRST, SECOND], [("a", 101, 200), ("b", 502, 600), ("whose", 700, 710)], {}),
-        ([FIRST, SECOND._replace(argv=("pi", "--session", "old"))], [("old", 1, 600)], {2: "old"}),
+        ([FIRST, SECOND.replace(argv=("pi", "--session", "old"))], [("old", 1, 600)], {2: "old"}),
     ],
 )
 def test_conversation_is_matched_only_to_a_certain_owner_if_processes_share_a_folder(running, stored, owned):

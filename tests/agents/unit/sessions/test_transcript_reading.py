@@ -55,8 +55,8 @@ def test_output_that_only_quotes_a_refusal_is_not_a_refusal():
 def test_pending_failed_or_refused_tool_call_is_not_labelled_as_run():
     call = entries.build_tool_call_entry("1", "Bash", {"command": "ls"})
     result = entries.TranscriptEntry("result", "")
-    refused = entries.merge_entry_versions(result._replace(verb=entries.REFUSED), result)
-    outcomes = (result, None, result._replace(failed=True), refused)
+    refused = entries.merge_entry_versions(result.replace(verb=entries.REFUSED), result)
+    outcomes = (result, None, result.replace(failed=True), refused)
     verbs = [entries.label_tool_call_with_outcome(call, outcome).verb for outcome in outcomes]
     assert verbs == [entries.RAN, entries.PENDING, entries.TRIED, entries.REFUSED]
 

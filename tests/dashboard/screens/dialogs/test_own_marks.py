@@ -93,7 +93,7 @@ async def test_damaged_marks_file_is_kept_and_reported(file):
 async def test_read_only_window_creates_no_theme_file(file):
     async with open_scene({"a": "o"}) as one:
         one.app.dashboard.marks_file = file
-        one.engine.show(one.fleet._replace(role=EngineRole.READ_ONLY, read_only_reason="Read-only"))
+        one.engine.show(one.fleet.replace(role=EngineRole.READ_ONLY, read_only_reason="Read-only"))
         await press(one, "T", "j", "enter")
         assert one.app.theme == "sot-light"
     assert not Path(file.path).parent.exists()

@@ -60,7 +60,7 @@ async def test_y_inside_a_word_confirms_nothing(text, monkeypatch):
 @pytest.mark.parametrize("keys", [["y"], ["ctrl+r"], ["right", "enter"]], ids="+".join)
 async def test_every_way_of_confirming_clears_the_lock(keys):
     scene = Scene({"api": "o"})
-    scene.show(scene.fleet._replace(lock=DEAD_HOLDER_LOCK))
+    scene.show(scene.fleet.replace(lock=DEAD_HOLDER_LOCK))
     async with open_scene(scene, (50, 20)) as one:
         await press(one, "ctrl+r")
         await one.until(lambda: "Cancel (n) Yes, clear lock (y)" in " ".join(one.screen_text().split()))
@@ -92,7 +92,7 @@ async def test_long_confirmation_scrolls_and_keeps_its_buttons_in_a_small_window
 @pytest.mark.parametrize(("key", "button"), [("M", "Yes, merge (y)"), ("ctrl+r", "Yes, clear lock (y)")])
 async def test_confirmation_shows_no_second_key_if_a_button_names_its_own(key, button):
     scene = MergeScene()
-    scene.show(scene.fleet._replace(lock=DEAD_HOLDER_LOCK))
+    scene.show(scene.fleet.replace(lock=DEAD_HOLDER_LOCK))
     async with open_scene(scene) as one:
         await press(one, key)
         await one.until(lambda: button in one.screen_text())

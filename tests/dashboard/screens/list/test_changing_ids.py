@@ -7,7 +7,7 @@ IDLE = {"a": "o", "m": "o", "z": "o"}
 
 
 async def show(one, listed, **fields):
-    one.engine.show(one.fleet._replace(**fields))
+    one.engine.show(one.fleet.replace(**fields))
     await one.until(lambda: set(one.lines.line_keys) == listed)
 
 

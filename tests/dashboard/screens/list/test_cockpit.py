@@ -154,7 +154,7 @@ async def test_banner_changes_no_terminals_size():
     async with open_scene({"a": "o"}, (200, 60)) as one:
         free = one.engine.fleet
         one.engine.show(
-            free._replace(lock=free.lock._replace(phase=RegistryLockPhase.UNREADABLE, inspection_count=2, age_s=3.0))
+            free.replace(lock=free.lock.replace(phase=RegistryLockPhase.UNREADABLE, inspection_count=2, age_s=3.0))
         )
         await one.until(lambda: one.nav.query_one("#banners").outer_size.height == 1)
         assert one.nav.terminal_size() == (120, 50)
@@ -313,9 +313,9 @@ async def test_projects_with_the_same_name_are_told_apart_and_each_has_its_termi
     scene = Scene(dict.fromkeys(("1111", "2222", "3333", "4444"), "o"))
     roots = ("/client-a/web", "/client-b/web", "/x/src/web", "/y/src/web")
     was = scene.fleet
-    rows = {key: was.rows[key]._replace(label="web", root=root) for key, root in zip(was.rows, roots, strict=True)}
-    agents = {row.handle: was.registry_entries[row.handle]._replace(root=row.root) for row in rows.values() if joined}
-    scene.show(was._replace(rows=rows, registry_entries=agents))
+    rows = {key: was.rows[key].replace(label="web", root=root) for key, root in zip(was.rows, roots, strict=True)}
+    agents = {row.handle: was.registry_entries[row.handle].replace(root=row.root) for row in rows.values() if joined}
+    scene.show(was.replace(rows=rows, registry_entries=agents))
     async with open_scene(scene) as one:
         for key, name in zip(rows, ("client-a/web", "client-b/web", "/x/src/web", "/y/src/web"), strict=True):
             assert f" {name} " in one.line_of(one.lines.selected_key)

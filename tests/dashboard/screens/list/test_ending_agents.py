@@ -37,7 +37,7 @@ async def mark_and_press_x(one, *names):
 )
 async def test_confirmation_names_what_stays_on_disk(git, kept):
     scene = Scene({"api": "o"})
-    scene.show(scene.fleet._replace(git={"/src/api": git}))
+    scene.show(scene.fleet.replace(git={"/src/api": git}))
     async with open_scene(scene) as one:
         await mark_and_press_x(one)
         assert f"On disk No work is deleted: {kept}" in words(one)
@@ -47,7 +47,7 @@ async def test_confirmation_names_what_stays_on_disk(git, kept):
 async def test_confirmation_says_how_to_remove_a_worktree_that_we_created():
     scene = Scene({"api": "o"})
     git = GitStatus(top="/src/worktrees/shop-wt-api", common="/src/shop/.git", branch="wt/api")
-    scene.show(scene.fleet._replace(git={"/src/api": git}))
+    scene.show(scene.fleet.replace(git={"/src/api": git}))
     async with open_scene(scene) as one:
         await mark_and_press_x(one)
         assert "Discard Also deletes its worktree and branch" in words(one)
@@ -65,7 +65,7 @@ async def test_confirmation_says_how_to_remove_a_worktree_that_we_created():
 async def test_marked_agents_are_ended_after_one_confirmation_that_lists_them(keys, commands):
     scene = Scene({"api": "o", "shop": "* Testing", "over": "-", "docs": "o"})
     scene.show(
-        scene.fleet._replace(
+        scene.fleet.replace(
             registry_entries={**scene.fleet.registry_entries, **agents({"outside-box": entry(state="idle")})}
         )
     )
@@ -108,7 +108,7 @@ async def test_ended_agent_that_runs_again_meanwhile_is_not_removed():
 
 async def test_confirmation_says_that_the_conversation_of_an_ended_agent_is_kept():
     scene = Scene({"over": "x"})
-    scene.show(scene.fleet._replace(rows={"over": scene.fleet.rows["over"]._replace(is_agent=True)}))
+    scene.show(scene.fleet.replace(rows={"over": scene.fleet.rows["over"].replace(is_agent=True)}))
     async with open_scene(scene) as one:
         one.nav.select("over-box")
         await mark_and_press_x(one)

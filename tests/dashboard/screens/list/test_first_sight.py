@@ -59,7 +59,7 @@ async def test_narrow_heading_first_drops_what_the_list_already_shows():
     async with open_scene({"tax": "o"}) as opened:
         line = opened.nav.selected_entry
         state = opened.app.machine_state
-        line = line._replace(label=line.label._replace(title="Round per line"))
+        line = line.replace(label=line.label.replace(title="Round per line"))
         git = ("wt/tax", "3 files changed", "1 ahead of main")
         narrow, wide = (format_pane_header(state.fleet, line, state.now(), "", width, git).plain for width in (58, 120))
         assert narrow.strip() == "Round per line  Idle · 3 files changed · 1 ahead of main"

@@ -78,7 +78,7 @@ async def test_search_shows_a_broadcast_in_many_inboxes_as_one_line(comm_home: P
 async def test_line_of_a_snoozed_agent_says_snoozed(width: int) -> None:
     shown = fleet()
     one = get_roster(shown).find("MyRepo-box")
-    aside = shown._replace(snoozes=MappingProxyType({"MyRepo-box": capture_state_for_snooze(one)}))
+    aside = shown.replace(snoozes=MappingProxyType({"MyRepo-box": capture_state_for_snooze(one)}))
     app = SotApp(FakeClient(aside))
     async with app.run_test(size=(width, 40)) as pilot:
         await pilot.pause()
@@ -184,6 +184,6 @@ async def test_answer_to_a_blocked_agent_quotes_the_question_and_shows_it_as_ans
         await pilot.pause()
         assert "Answered · Allow Bash?" in line_of(pilot, "MyRepo-box")
         changed = {**ENTRIES, "MyRepo-box": entry(at=3, state="blocked", summary="And now?", dialog="And now?")}
-        client.show(client.fleet._replace(registry_entries=agents(changed)))
+        client.show(client.fleet.replace(registry_entries=agents(changed)))
         await pilot.pause()
         assert "Answered" not in line_of(pilot, "MyRepo-box")

@@ -28,7 +28,7 @@ async def test_large_unread_count_is_shown_in_full():
     """Ten thousand were shown as `100…`."""
     scene = Scene({"a": "* " + "long " * 30, "b": "o"})
     mail = {"a-box": InboxSummary(MailCountStatus.COUNTED, 10_000), "b-box": InboxSummary(MailCountStatus.BUSY, 1999)}
-    scene.show(scene.fleet._replace(mail=mail))
+    scene.show(scene.fleet.replace(mail=mail))
     async with open_scene(scene, (80, 24)) as one:
         assert " 10,000 unread" in one.line_of("a-box")
         assert " 1,999? unread" in one.line_of("b-box")

@@ -28,7 +28,7 @@ async def remove(opened, name):
     fleet = opened.engine.fleet
     rows = {key: row for key, row in fleet.rows.items() if key != name}
     entries = {key: entry for key, entry in fleet.registry_entries.items() if key != f"{name}-box"}
-    opened.engine.show(fleet._replace(rows=rows, registry_entries=entries))
+    opened.engine.show(fleet.replace(rows=rows, registry_entries=entries))
     await opened.until(lambda: f"row:{name}" not in opened.lines.line_keys)
 
 

@@ -23,8 +23,8 @@ TO_API = inbox_message(1, "docs-box", "Which port?", 540, inbox="api-box")
 def deliver(scene, *messages):
     scene.messages = messages
     unread = sum(message.inbox == ME and not message.opened for message in messages)
-    changed = {ME: unread_summary(unread), "api-box": unread_summary(0)._replace(total=len(messages))}
-    scene.show(scene.fleet._replace(mail={**scene.fleet.mail, **changed}))
+    changed = {ME: unread_summary(unread), "api-box": unread_summary(0).replace(total=len(messages))}
+    scene.show(scene.fleet.replace(mail={**scene.fleet.mail, **changed}))
     return scene
 
 
@@ -77,8 +77,8 @@ async def test_own_broadcast_is_named_as_one():
 async def test_mail_of_an_earlier_agent_at_the_address_is_left_out(has_terminal):
     scene = Scene({"api": "o"})
     age = 300 if has_terminal else 90_000  # the second is when every sample agent has joined
-    rows = {"api": scene.fleet.rows["api"]._replace(created_at=NOW - age + 0.5)} if has_terminal else {}
-    scene.show(scene.fleet._replace(rows=rows))
+    rows = {"api": scene.fleet.rows["api"].replace(created_at=NOW - age + 0.5)} if has_terminal else {}
+    scene.show(scene.fleet.replace(rows=rows))
     earlier = inbox_message(1, "docs-box", "For the last one", age + 1, inbox="api-box")
     async with open_scene(deliver(scene, earlier)) as opened:
         opened.nav.select("api-box")
@@ -135,9 +135,9 @@ async def test_line_gives_its_row_to_a_question_that_needs_it(is_reported):
         command = "\n   ".join(f"make step{number}" for number in range(length))
         scene = Scene({"api": f"? {command}"})
         if is_reported:
-            request = ASKED._replace(lines=tuple(command.split("\n")))
+            request = ASKED.replace(lines=tuple(command.split("\n")))
             session = Session("claude", "s", "/src/api", row="api")
-            scene.show(scene.fleet._replace(sessions={"row:api": session}, requests={request.id: request}))
+            scene.show(scene.fleet.replace(sessions={"row:api": session}, requests={request.id: request}))
         async with open_scene(scene, (80, 24)) as opened:
             pane = opened.nav.pane
             await opened.until(lambda pane=pane: pane.shown_question.question and pane.request_view.is_laid_out)

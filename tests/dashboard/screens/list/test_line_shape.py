@@ -43,7 +43,7 @@ async def test_stopped_task_looks_finished_nowhere():
 async def test_unseen_task_does_not_need_the_user_while_it_lands():
     scene = Morning(tax="+ Done")
     merge = MergeQueueEntry("1", "row:shop-wt-tax", "tax", "wt/tax", "main", state=MergeState.RUNNING, since=NOW)
-    scene.show(scene.fleet._replace(merges={merge.id: merge}))
+    scene.show(scene.fleet.replace(merges={merge.id: merge}))
     async with open_scene(scene) as opened:
         assert headings_of(rows_of(opened)) == ["Landing"]
         assert "Nobody needs you" in opened.widget_text("#top")
@@ -81,7 +81,7 @@ async def test_key_for_messages_opens_what_the_top_bar_counts_and_then_the_agent
         inbox_message(1, "docs-box", "for the agent", 60, inbox="api-box"),
         inbox_message(1, "docs-box", "for the user", 30, opened=not unread),
     )
-    scene.show(scene.fleet._replace(mail={**scene.fleet.mail, "operator-box": unread_summary(unread)}))
+    scene.show(scene.fleet.replace(mail={**scene.fleet.mail, "operator-box": unread_summary(unread)}))
     async with open_scene(scene) as opened:
         for text in pages:
             await press(opened, "m")

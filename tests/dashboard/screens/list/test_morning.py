@@ -62,7 +62,7 @@ async def test_vendor_distinguishes_two_lines_with_the_same_title():
     night = Night([(name, "Round tax", "+ Done", "") for name in ("a", "b")])
     sessions = night.fleet.sessions
     night.show(
-        night.fleet._replace(sessions={**sessions, "row:shop-wt-b": sessions["row:shop-wt-b"]._replace(agent="codex")})
+        night.fleet.replace(sessions={**sessions, "row:shop-wt-b": sessions["row:shop-wt-b"].replace(agent="codex")})
     )
     async with open_scene(night) as opened:
         assert {"(Claude Code)", "(Codex)"} == set(re.findall(r"\(.*\)", "\n".join(rows_of(opened))))
@@ -108,12 +108,12 @@ async def test_task_and_last_request_are_found_in_a_log_of_many_pages():
 @pytest.mark.slow
 async def test_seen_but_unmerged_work_stays_above_the_working_agents():
     night = Night(TASKS[4:5] + TASKS[16:17])
-    agents = {key: one._replace(is_done=False, state=None) for key, one in night.fleet.registry_entries.items()}
-    night.show(night.fleet._replace(registry_entries=agents))
+    agents = {key: one.replace(is_done=False, state=None) for key, one in night.fleet.registry_entries.items()}
+    night.show(night.fleet.replace(registry_entries=agents))
     async with open_scene(night) as opened:
         assert [row.split()[0] for row in rows_of(opened)[:4]] == ["To", "▌✓", "▌", "Working"]
-        git = {folder: one._replace(can_merge=False, is_merged=True) for folder, one in night.fleet.git.items()}
-        night.show(night.fleet._replace(git=git))
+        git = {folder: one.replace(can_merge=False, is_merged=True) for folder, one in night.fleet.git.items()}
+        night.show(night.fleet.replace(git=git))
         opened.lines.allow_immediate_reordering()
         await opened.until(lambda: "Inactive ─" in opened.screen_text())
 
@@ -122,7 +122,7 @@ async def test_seen_but_unmerged_work_stays_above_the_working_agents():
 async def test_merge_key_says_so_if_it_would_only_commit():
     scene = Scene({"shop": "o"})
     git = GitStatus(NOW, "/src/shop", "/src/shop/.git", "main", base="origin/main", can_merge=True)
-    scene.show(scene.fleet._replace(git={git.top: git}))
+    scene.show(scene.fleet.replace(git={git.top: git}))
     async with open_scene(scene) as opened:
         assert "M commit" in opened.widget_text("#keys")
 
@@ -130,8 +130,8 @@ async def test_merge_key_says_so_if_it_would_only_commit():
 async def test_list_is_the_phases_and_neither_a_look_nor_the_cursor_moves_anything():
     night = Night(TASKS[:4] + TASKS[15:17])
     key = "row:shop-wt-raise-vat"
-    check = night.fleet.checks[key]._replace(changed_tests=("test_vat.py",))
-    night.show(night.fleet._replace(checks={**night.fleet.checks, key: check}))
+    check = night.fleet.checks[key].replace(changed_tests=("test_vat.py",))
+    night.show(night.fleet.replace(checks={**night.fleet.checks, key: check}))
     async with open_scene(night, (200, 40)) as opened:
         rows = rows_of(opened)
         assert opened.widget_text("#top").strip() == "shop · main   2 need you   3 to review   1 working"
@@ -160,17 +160,17 @@ async def test_list_is_the_phases_and_neither_a_look_nor_the_cursor_moves_anythi
 async def test_warning_is_never_shortened_to_ok(size):
     night = Night(TASKS[2:3])
     key = "row:shop-wt-cart-py"
-    night.show(night.fleet._replace(checks={key: night.fleet.checks[key]._replace(changed_tests=("test_cart.py",))}))
+    night.show(night.fleet.replace(checks={key: night.fleet.checks[key].replace(changed_tests=("test_cart.py",))}))
     async with open_scene(night, size) as opened:
         assert "tests changed" in opened.line_of(key)
 
 
 def test_agent_is_starting_rather_than_idle_until_its_task_reaches_it():
     scene = Scene({"shop": "o"})
-    row = scene.fleet.rows["shop"]._replace(
+    row = scene.fleet.rows["shop"].replace(
         task_first_line="Round tax", started_at=NOW - 1, report=StatusReport(IDLE, "", REPORT, NOW)
     )
-    fleet = scene.fleet._replace(rows={"shop": row})
+    fleet = scene.fleet.replace(rows={"shop": row})
     lines = [build_agent_list_snapshot(fleet, UserMarks(), now).entries["row:shop"] for now in (NOW, NOW + 300)]
     assert [(line.state_label, line.sort_key.section.label) for line in lines] == [
         ("Starting", "working"),
@@ -182,7 +182,7 @@ def test_unfinished_review_is_not_a_verdict_and_is_cleared_by_the_next_turn():
     review = AgentReview(state=FAILED, error="no login", failed_at=NOW)
     session = Night().fleet.sessions[COUPONS]
     assert review.format_badge(None, session) == "not reviewed"
-    assert review.format_badge(None, session._replace(turn_started=NOW + 1)) == ""
+    assert review.format_badge(None, session.replace(turn_started=NOW + 1)) == ""
 
 
 @pytest.mark.parametrize(("key", "command"), [("a", ResumeRow), ("x", StopAgentTerminal)])
@@ -194,8 +194,8 @@ async def test_no_dialog_asks_about_an_ended_agent_if_nothing_can_be_lost(key, c
 
 def mix_vendors(night):
     sessions = enumerate(night.fleet.sessions.items())
-    mixed = {key: session._replace(agent="codex") if at % 2 else session for at, (key, session) in sessions}
-    night.show(night.fleet._replace(sessions=mixed))
+    mixed = {key: session.replace(agent="codex") if at % 2 else session for at, (key, session) in sessions}
+    night.show(night.fleet.replace(sessions=mixed))
     return night
 
 
@@ -226,7 +226,7 @@ async def test_heading_claims_no_need_while_the_pointer_holds_a_settled_line_in_
 
 async def test_top_bar_does_not_say_nobody_above_a_message_that_needs_the_user():
     scene = Scene({"api": "o"})
-    scene.show(scene.fleet._replace(mail={"operator-box": unread_summary(1, 240)}))
+    scene.show(scene.fleet.replace(mail={"operator-box": unread_summary(1, 240)}))
     async with open_scene(scene) as opened:
         assert headings_of(rows_of(opened))[0] == "Needs you"
         assert "4m" in rows_of(opened)[1]

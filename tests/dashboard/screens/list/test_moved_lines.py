@@ -24,7 +24,7 @@ WEDGED = RegistryLockState(*DEAD_HOLDER_LOCK)
 
 
 async def lay_out(pilot: Pilot[None], client: FakeClient, **changes: object) -> None:
-    client.show(client.fleet._replace(**changes))  # type: ignore[arg-type]  # a test names fields
+    client.show(client.fleet.replace(**changes))  # type: ignore[arg-type]  # a test names fields
     await pilot.pause()
     await pilot.pause()
 

@@ -52,8 +52,8 @@ async def test_morning_shows_all_nineteen_with_their_projects_and_tells_them_apa
 async def test_last_lines_lose_their_second_rows_first_but_a_warning_keeps_its_own():
     night = build_morning()
     key = "row:shop-wt-unit-tests-2"
-    check = night.fleet.checks[key]._replace(changed_tests=("test_stock.py",))
-    night.show(night.fleet._replace(checks={**night.fleet.checks, key: check}))
+    check = night.fleet.checks[key].replace(changed_tests=("test_stock.py",))
+    night.show(night.fleet.replace(checks={**night.fleet.checks, key: check}))
     async with open_scene(night, (120, 33)) as opened:
         entries = list_entries(opened)
         assert "tests changed" in entries.pop(key)[1]
@@ -112,7 +112,7 @@ async def test_every_row_is_one_cell_narrower_than_the_list():
         lines = opened.lines
         for slot in lines._ordered:
             for width, height in product((8, 26, 33, 38, 53, 54, 64, 78), range(1, 6)):
-                lines._slots = [slot._replace(rows=height, part=part) for part in range(height)]
+                lines._slots = [slot.replace(rows=height, part=part) for part in range(height)]
                 rendered = (lines._get_line_key_and_spans_at_row(part, width)[1] for part in range(height))
                 assert {show.cell_width("".join(span.text for span in row)) for row in rendered} == {width - 1}
 
@@ -134,10 +134,10 @@ async def test_running_server_is_neither_inactive_nor_a_working_agent():
     scene = Scene({"api": "* Editing", "web": "o", "docs": "o"})
     scene.make_peers("web", "docs")
     rows = dict(scene.fleet.rows)
-    rows["web"] = rows["web"]._replace(handle="", foreground_program="node", shell_command="npm run dev")
-    rows["docs"] = rows["docs"]._replace(handle="", foreground_program="")
+    rows["web"] = rows["web"].replace(handle="", foreground_program="node", shell_command="npm run dev")
+    rows["docs"] = rows["docs"].replace(handle="", foreground_program="")
     entries = {key: entry for key, entry in scene.fleet.registry_entries.items() if key in {"api-box", "operator-box"}}
-    scene.show(scene.fleet._replace(rows=rows, registry_entries=entries))
+    scene.show(scene.fleet.replace(rows=rows, registry_entries=entries))
     async with open_scene(scene) as opened:
         shown = rows_of(opened)
         assert headings_of(shown) == ["Working", "Running", "Inactive"]
@@ -147,10 +147,10 @@ async def test_running_server_is_neither_inactive_nor_a_working_agent():
 
 async def test_users_own_line_goes_with_the_last_new_message_and_after_a_visit():
     scene = Scene({"api": "o"})
-    scene.show(scene.fleet._replace(mail={"operator-box": unread_summary(1)}))
+    scene.show(scene.fleet.replace(mail={"operator-box": unread_summary(1)}))
     async with open_scene(scene) as opened:
         assert list(opened.lines.line_keys) == ["operator-box", "row:api"]
-        scene.show(scene.fleet._replace(mail={"operator-box": unread_summary(0)._replace(total=1)}))
+        scene.show(scene.fleet.replace(mail={"operator-box": unread_summary(0).replace(total=1)}))
         await opened.until(lambda: list(opened.lines.line_keys) == ["row:api"])
         opened.nav.select("operator-box")
         assert opened.lines.selected_key == "operator-box"

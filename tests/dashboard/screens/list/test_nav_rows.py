@@ -155,7 +155,7 @@ REFUSALS = [
 
 
 async def test_action_says_why_it_cannot_apply_to_a_line():
-    client = FakeClient(fleet_with_rows()._replace(mail={}))
+    client = FakeClient(fleet_with_rows().replace(mail={}))
     app = SotApp(client)
     async with app.run_test(size=(80, 24)) as pilot:
         for key, pressed, words in REFUSALS:

@@ -118,7 +118,7 @@ async def test_start_form_proposes_the_working_folder_if_no_agent_is_selected(tm
 async def test_start_form_proposes_the_main_checkout_of_a_worktree_if_there_is_one(name, git_folder, proposed):
     scene = Scene({name: "o"})
     root = f"/src/{name}"
-    scene.show(scene.fleet._replace(git={root: GitStatus(top=root, common=git_folder)} if git_folder else {}))
+    scene.show(scene.fleet.replace(git={root: GitStatus(top=root, common=git_folder)} if git_folder else {}))
     async with open_scene(scene) as opened:
         await press(opened, "enter", "f12")
         assert await proposed_folder(opened) == proposed
@@ -162,7 +162,7 @@ async def test_digit_does_not_answer_the_neighbour_of_an_agent_that_just_left_th
         fleet = opened.engine.fleet
         agents = {handle: agent for handle, agent in fleet.registry_entries.items() if handle != "ask2-box"}
         opened.engine.show(
-            fleet._replace(registry_entries=agents, rows={key: fleet.rows[key] for key in ("ask1", "ask3")})
+            fleet.replace(registry_entries=agents, rows={key: fleet.rows[key] for key in ("ask1", "ask3")})
         )
         await opened.until(lambda: opened.nav.selection.selected_entry_key == "row:ask3")
         await press(opened)

@@ -29,7 +29,7 @@ DAY = (
 
 
 def show_sessions(scene, *sessions):
-    scene.show(scene.fleet._replace(sessions={make_conversation_key(one): one for one in sessions}))
+    scene.show(scene.fleet.replace(sessions={make_conversation_key(one): one for one in sessions}))
     return scene
 
 
@@ -69,7 +69,7 @@ async def test_custom_name_takes_the_place_of_the_title():
 async def test_no_line_moves_when_an_activity_grows():
     async with open_scene(show_sessions(Scene({}), *DAY), (200, 60)) as opened:
         before = [find_visible_row(opened.lines, key) for key in opened.lines.line_keys]
-        show_sessions(opened.engine, DAY[0], DAY[1]._replace(activity="Running " + "long " * 50), *DAY[2:])
+        show_sessions(opened.engine, DAY[0], DAY[1].replace(activity="Running " + "long " * 50), *DAY[2:])
         await opened.until(lambda: "Running long" in text_of(opened))
         assert [find_visible_row(opened.lines, key) for key in opened.lines.line_keys] == before
 
@@ -86,7 +86,7 @@ def test_crowded_list_drops_an_old_answer_before_an_activity():
 
 
 async def test_hostile_title_is_inert_and_rows_keep_their_width():
-    hostile = DAY[1]._replace(title="[b]\x1b]0;x\x07世界" * 20, place="tmux \x1b[2J")
+    hostile = DAY[1].replace(title="[b]\x1b]0;x\x07世界" * 20, place="tmux \x1b[2J")
     async with open_scene(show_sessions(Scene({}), hostile), (200, 60)) as opened:
         assert "● [b]␛]0;x␇世界" in text_of(opened)
         assert "\x1b" not in opened.screen_text()
@@ -114,7 +114,7 @@ async def test_cursor_goes_to_the_first_agent_even_if_the_user_joins_late(monkey
     monkeypatch.setattr("sot_tui.screens.list.selection._FOLLOW_TOP_SECS", 0.0)
     scene = Scene({})
     joined = scene.fleet
-    scene.show(joined._replace(operator=""))
+    scene.show(joined.replace(operator=""))
     async with open_scene(scene, (120, 40)) as opened:
         scene.show(joined)
         show_sessions(scene, *DAY)

@@ -191,7 +191,7 @@ async def test_path_of_a_log_on_another_machine_is_never_opened_here():
     transcript = values.transcript_for_agent(window.state.dashboard, line)
     assert transcript.remote_client is atlas
     assert "missing" not in str(ConversationDocument(transcript, OPTIONS).render_frame())
-    change(atlas, sessions={key: one._replace(agent="unknown") for key, one in atlas.fleet.sessions.items()})
+    change(atlas, sessions={key: one.replace(agent="unknown") for key, one in atlas.fleet.sessions.items()})
     assert values.transcript_for_agent(window.state.dashboard, window.entry("shop-wt-tax")) is None
 
 

@@ -10,5 +10,5 @@ from tests.support.joined_session import JoinedSession
 def session(private_folder):
     session = JoinedSession(private_folder)
     session.enable_inbox_locks()
-    session.home = session.home._replace(clock=JumpingClock(session.home.clock.now()))
+    session.home = session.home.replace(clock=JumpingClock(session.home.clock.now()))
     return session

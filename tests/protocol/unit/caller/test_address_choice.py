@@ -69,7 +69,7 @@ class CaseBlindDisk(Disk):
 
 
 def test_address_is_not_taken_if_the_disk_would_give_it_anothers_inbox(session):
-    session.home = session.write_registry({"ALPHA-box-a": session.entry(root="/other")}).home._replace(
+    session.home = session.write_registry({"ALPHA-box-a": session.entry(root="/other")}).home.replace(
         disk=CaseBlindDisk()
     )
     assert "would share its inbox" in session.assert_join_refused("alpha-Box-A").notes[-1]
@@ -82,7 +82,7 @@ def test_address_is_not_taken_if_another_project_left_mail_there(session, inbox)
     path = Path(session.home.inbox_path("alpha-Box-A"))
     path.write_text("{}\n")
     if inbox == "unreadable":
-        assert handle_owners.is_inbox_non_empty(session.home._replace(path=str(path)), "h")
+        assert handle_owners.is_inbox_non_empty(session.home.replace(path=str(path)), "h")
     else:
         assert session.assert_joins().handle == "alpha-work-Box-A"
 
@@ -192,4 +192,4 @@ def test_typed_address_with_its_own_inbox_is_not_respelled(session):
 def test_owner_record_for_another_comm_home_does_not_count(session):
     self_files.record_owning_project(session.home, session.environ, "h", "/other")
     assert self_files.read_owning_project(session.home, session.environ, "h") == "/other"
-    assert not self_files.read_owning_project(session.home._replace(path=str(session.cwd)), session.environ, "h")
+    assert not self_files.read_owning_project(session.home.replace(path=str(session.cwd)), session.environ, "h")

@@ -180,7 +180,7 @@ def test_incomplete_or_invalid_process_table_is_refused(table) -> None:
 
 def on_mac(folder: Path, pid: int, row: str = "") -> FakeSession:
     session = FakeSession(folder)
-    session.home = session.home._replace(procs=Mac(pid))
+    session.home = session.home.replace(procs=Mac(pid))
     if row:
         session.environ["SOT_WORKSPACE_ID"] = row
     return session

@@ -226,7 +226,7 @@ def test_only_the_old_self_file_remains_if_a_write_step_fails(session: FakeSessi
             return super().__getattribute__(name)
 
     session.write_self_file("old\n").who_am_i()
-    home = session.home._replace(disk=Failing())
+    home = session.home.replace(disk=Failing())
     with pytest.raises(OSError, match="No space left"):
         session_identity.write_self_file(
             home, str(session.self_file), "h", session_identity.build_project_for_folder("/p/alpha")
@@ -499,7 +499,7 @@ def test_unreadable_self_file_gives_the_system_error_and_any_file_that_it_names(
                 raise OSError(5, "Input/output error", path) if named else OSError(5, "Input/output error")
             return super().open(path, flags)
 
-    session.home = session.home._replace(disk=Broken())
+    session.home = session.home.replace(disk=Broken())
     with pytest.raises(UnreadableError) as caught:
         session.who_am_i()
     assert str(caught.value).endswith(f": Input/output error{f' ({session.self_file})' if named else ''}")

@@ -62,7 +62,7 @@ def test_automatic_join_registers_nothing_if_the_user_pinned_a_self_file(session
 
 def test_path_line_quotes_a_folder_with_shell_syntax(session):
     environ = {"CLAUDE_ENV_FILE": str(file := session.folder / "env"), "PATH": ""}
-    terminal_join.add_commands_to_path(session.home._replace(path="/$(reboot)"), environ)
+    terminal_join.add_commands_to_path(session.home.replace(path="/$(reboot)"), environ)
     assert file.read_text().startswith('export PATH="$PATH":\'/$(reboot)/bin')
 
 
@@ -162,7 +162,7 @@ def test_start_hook_retries_a_join_only_for_a_lock_and_only_within_its_deadline(
         home.clock.advance(seconds)
         return registry.RegistryWriteFailed("FAILED", is_locked)
 
-    home = session.in_row("api").home._replace(clock=JumpingClock())
+    home = session.in_row("api").home.replace(clock=JumpingClock())
     monkeypatch.setattr(registry, "update_registry", update := Mock(side_effect=fail))
     start.join_at_start(home, session.who_am_i(), session.environ, str(session.cwd), "startup")
     assert update.call_count == attempts

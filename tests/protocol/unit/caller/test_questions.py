@@ -43,7 +43,7 @@ def test_question_is_not_answered_again_if_only_one_record_of_its_answer_is_left
 
 def test_question_stays_open_if_its_answer_is_blank_undeliverable_or_overtaken(session):
     with pytest.raises(RefusedError, match="characters"):
-        answer(session, ANSWER._replace(text=" "))
+        answer(session, ANSWER.replace(text=" "))
     session.write_registry({"peer": session.entry(last_seen="")})
     with pytest.raises(RefusedError, match="stays open"):
         answer(session)
@@ -68,7 +68,7 @@ def test_question_does_not_count_if_a_third_party_answers_or_its_asker_is_a_path
     [("h", questions.MAX_TEXT_CHARS, True), ("h", questions.MAX_TEXT_CHARS + 1, False), ("other", 1, False)],
 )
 def test_question_that_is_too_long_or_for_someone_else_does_not_count(to, size, counts):
-    line = frames.encode_frame("peer", to, "", QUESTION._replace(text="x" * size).body, TS)
+    line = frames.encode_frame("peer", to, "", QUESTION.replace(text="x" * size).body, TS)
     assert bool(questions.parse_question(line, "h")) == counts
 
 

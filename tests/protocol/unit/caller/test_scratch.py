@@ -50,7 +50,7 @@ def test_committed_temp_file_replaces_its_target_and_leaves_nothing_else(home: C
 
 
 def test_temp_file_that_the_disk_rejects_leaves_nothing_behind(home: CommHome) -> None:
-    full = home._replace(disk=Full())
+    full = home.replace(disk=Full())
     assert scratch.write_staged_temp_file(full, "a", "one") is None
     assert os.listdir(home.state_folder) == []
     made = scratch.write_staged_temp_file(home, "a", "one")

@@ -29,7 +29,7 @@ def test_jump_does_not_select_a_pane_that_is_not_provably_the_sessions(
 ):
     commands = []
     path = str(private_folder / "tmux")
-    session = Session("claude", "s", pid=5, pane="%1", tmux_socket=path)._replace(**fields)
+    session = Session("claude", "s", pid=5, pane="%1", tmux_socket=path).replace(**fields)
 
     def run_tmux(command, _timeout):
         commands.extend(command)
@@ -49,7 +49,7 @@ def test_jump_does_not_select_a_pane_that_is_not_provably_the_sessions(
 def test_jump_is_refused_if_the_socket_has_control_characters_or_tmux_fails(monkeypatch, private_folder):
     target = Session("claude", "s", pane="%1", tmux_socket=f"{private_folder}/tmux")
     assert tmux_jump.has_pane(target)
-    assert not tmux_jump.has_pane(target._replace(tmux_socket=f"{private_folder}/\x1b[2J"))
+    assert not tmux_jump.has_pane(target.replace(tmux_socket=f"{private_folder}/\x1b[2J"))
     failure = runner.run_program(["sh", "-c", "echo no client >&2; exit 1"], 60)
     monkeypatch.setattr(runner, "run_program", lambda *_: failure)
     with pytest.raises(tmux_jump.TmuxError, match="no client"):

@@ -48,14 +48,14 @@ def test_registry_lock_that_links_to_a_dead_holders_record_is_not_cleared(home, 
     machine.end(int(record.pid))
     (private_folder / "record").write_text(record.serialized_lock_file_line)
     os.symlink(private_folder / "record", home.registry_lock_path)
-    outcome = registry_lock.clear_stale_lock(home._replace(procs=machine.start()))
+    outcome = registry_lock.clear_stale_lock(home.replace(procs=machine.start()))
     assert isinstance(outcome, registry_lock.RegistryLockNotCleared)
     assert os.path.islink(home.registry_lock_path)
 
 
 def test_holder_record_names_the_child_after_a_fork(home, monkeypatch):
     machine = FakeMachine()
-    home = home._replace(procs=machine.start())
+    home = home.replace(procs=machine.start())
     child = machine.start()
     lock_files.get_own_lock_holder_identity(home)
     monkeypatch.setattr(home.procs, "pid", child.pid)

@@ -281,7 +281,7 @@ def test_mac_that_cannot_tell_whether_the_disk_is_local_is_a_guest(comm_home: Pa
             raise OSError(5, "Input/output error", path)
 
     home = home_on(comm_home, "overlay")
-    home = home._replace(disk=Untold(ROOT.replace(b"ext4", b"overlay")))
+    home = home.replace(disk=Untold(ROOT.replace(b"ext4", b"overlay")))
     assert mounts.write_lock_manager_file_if_hub(home, named_hub=False) == LockManagerCheckResult("none@m1", "")
     assert record_of(comm_home) is None
 

@@ -94,7 +94,7 @@ STALE = OSError(errno.ESTALE, os.strerror(errno.ESTALE))
 
 def test_existing_registry_is_read_once(home: CommHome) -> None:
     disk = CountingDisk()
-    found = registry.read_registry(home._replace(disk=disk))
+    found = registry.read_registry(home.replace(disk=disk))
     assert isinstance(found, Registry)
     assert found.entry("a-box") == BOOK["agents"]["a-box"]  # type: ignore[index]
     assert [step.name for step in disk.steps] == ["open", "read_all", "close"]
@@ -105,7 +105,7 @@ def test_existing_registry_is_read_once(home: CommHome) -> None:
 def test_failed_or_empty_read_is_retried_three_times(home: CommHome, answer: bytes | OSError, failures: int) -> None:
     """WRI-13: an error or an empty read gets up to three fresh retries over roughly 200 ms."""
     disk = Flaky(*[answer] * failures)
-    found = registry.read_registry(home._replace(disk=disk))
+    found = registry.read_registry(home.replace(disk=disk))
     assert isinstance(found, Registry)
     assert [step.name for step in disk.steps] == [
         *["open", "read_all", "close", "refresh_folder_cache"] * failures,
@@ -118,11 +118,11 @@ def test_failed_or_empty_read_is_retried_three_times(home: CommHome, answer: byt
 
 def test_registry_is_unreadable_after_four_failed_reads(home: CommHome) -> None:
     disk = Flaky(*[STALE] * 9)
-    assert registry.read_registry(home._replace(disk=disk)) == RegistryReadFailed(
+    assert registry.read_registry(home.replace(disk=disk)) == RegistryReadFailed(
         missing=False, why="Stale file handle", errno=errno.ESTALE
     )
     assert len(disk.answers) == 5
-    assert registry.read_registry(home._replace(disk=Flaky(*[b""] * 9))) == RegistryReadFailed(
+    assert registry.read_registry(home.replace(disk=Flaky(*[b""] * 9))) == RegistryReadFailed(
         missing=False, why="it is empty"
     )
 
@@ -131,7 +131,7 @@ def test_bytes_that_do_not_parse_are_never_read_again(home: CommHome) -> None:
     """WRI-15: malformed content fails on the first read."""
     put(home, b"not json\n")
     disk = CountingDisk()
-    found = registry.read_registry(home._replace(disk=disk))
+    found = registry.read_registry(home.replace(disk=disk))
     assert found == RegistryReadFailed(missing=False, why="it is not one JSON document with an object .agents")
     assert [step.name for step in disk.steps] == ["open", "read_all", "close"]
 
@@ -140,7 +140,7 @@ def test_missing_file_is_detected_at_the_open(home: CommHome) -> None:
     """WRI-14: only `open` decides whether the file exists; `stat` is not consulted."""
     os.unlink(home.registry_path)
     disk = CountingDisk()
-    assert registry.read_registry(home._replace(disk=disk)) == RegistryReadFailed(
+    assert registry.read_registry(home.replace(disk=disk)) == RegistryReadFailed(
         missing=True, why="there is no registry.json"
     )
     assert [step.name for step in disk.steps] == ["open"]
@@ -149,7 +149,7 @@ def test_missing_file_is_detected_at_the_open(home: CommHome) -> None:
 
 def test_registry_that_may_not_be_opened_is_unreadable_and_not_missing(home: CommHome) -> None:
     for error in (errno.EACCES, errno.ELOOP, errno.ENOTDIR, errno.ESTALE):
-        found = registry.read_registry(home._replace(disk=FailingDisk(1, error, until=99)))
+        found = registry.read_registry(home.replace(disk=FailingDisk(1, error, until=99)))
         assert found == RegistryReadFailed(missing=False, why=os.strerror(error), errno=error)
 
 
@@ -160,7 +160,7 @@ def test_failed_read_followed_by_a_missing_file_counts_as_missing(home: CommHome
                 os.unlink(home.registry_path)
             return super().step(step, act)
 
-    found = registry.read_registry(home._replace(disk=Gone(STALE)))
+    found = registry.read_registry(home.replace(disk=Gone(STALE)))
     assert found == RegistryReadFailed(missing=True, why="there is no registry.json")
 
 
@@ -386,14 +386,14 @@ def test_clear_done_removes_only_done_once_the_user_has_viewed_it(home: CommHome
 def test_clear_done_takes_no_lock_for_another_hosts_entry(home: CommHome, entry: dict[str, object]) -> None:
     put(home, done_book(**entry))
     disk = CountingDisk()
-    assert registry.clear_done_flag(home._replace(disk=disk), "a-box", "box") is None
+    assert registry.clear_done_flag(home.replace(disk=disk), "a-box", "box") is None
     assert [step for step in disk.steps if step.changes] == []
 
 
 def test_clear_done_takes_no_lock_if_nothing_is_done(home: CommHome) -> None:
     for handle in ("a-box", "nobody"):
         disk = CountingDisk()
-        assert registry.clear_done_flag(home._replace(disk=disk), handle, "box") is None
+        assert registry.clear_done_flag(home.replace(disk=disk), handle, "box") is None
         assert [step for step in disk.steps if step.changes] == []
     put(home, b"junk")
     assert registry.clear_done_flag(home, "a-box", "box") is None
@@ -409,7 +409,7 @@ def test_clear_done_writes_nothing_if_another_cleared_it_first(home: CommHome) -
             return super().step(step, act)
 
     disk = Between()
-    assert registry.clear_done_flag(home._replace(disk=disk), "a-box", "box") is None
+    assert registry.clear_done_flag(home.replace(disk=disk), "a-box", "box") is None
     assert "rename" not in {step.name for step in disk.steps}
 
 
@@ -448,7 +448,7 @@ class Stuck(Disk):
 
 def test_replace_leaves_no_temp_file_if_the_rename_fails(home: CommHome) -> None:
     before = sorted(os.listdir(home.path))
-    failed = update_registry(home._replace(disk=Stuck()), set_summary("x"), RegistryLockTimeout.RULED)
+    failed = update_registry(home.replace(disk=Stuck()), set_summary("x"), RegistryLockTimeout.RULED)
     assert failed == RegistryWriteFailed(
         "FAILED: the registry update could not be renamed into place (Input/output error), so nothing was written"
     )

@@ -244,7 +244,7 @@ def test_release_gives_the_turn_back_if_the_lock_is_gone_or_its_status_is_unread
     os.unlink(world.lock)
     release_registry_lock(home, held)
     held = taken(acquire_registry_lock(home, RegistryLockTimeout.RULED))
-    release_registry_lock(home._replace(disk=Refusing("stat", world.lock, errno.EIO)), held)
+    release_registry_lock(home.replace(disk=Refusing("stat", world.lock, errno.EIO)), held)
     assert world.files() == []
     assert not registry_lock._thread_mutex.locked()
 
@@ -380,7 +380,7 @@ def test_take_retries_after_a_transient_error(world: World, error: int) -> None:
 
 
 def test_take_in_a_missing_home_says_what_could_not_be_written(world: World) -> None:
-    home = world.process()._replace(path=f"{world.path}/none")
+    home = world.process().replace(path=f"{world.path}/none")
     sentence = refused(acquire_registry_lock(home, RegistryLockTimeout.RULED))
     assert sentence == (
         f"registry lock {home.registry_lock_path} was not taken: its record could not be written in {home.path}: "
@@ -481,12 +481,12 @@ def unprovable(world: World) -> list[ProcessRecord]:
     live = world.record(world.process())
     return [
         live,
-        live._replace(start="-"),
-        live._replace(namespace="4026532999"),
-        live._replace(pid="99999", namespace="-"),
-        live._replace(machine="m2", boot="b0"),
-        live._replace(name="clone", boot="b0"),
-        live._replace(machine="-", boot="-", namespace="-", start="-", pid="99999"),
+        live.replace(start="-"),
+        live.replace(namespace="4026532999"),
+        live.replace(pid="99999", namespace="-"),
+        live.replace(machine="m2", boot="b0"),
+        live.replace(name="clone", boot="b0"),
+        live.replace(machine="-", boot="-", namespace="-", start="-", pid="99999"),
         ELSEWHERE,
     ]
 
@@ -866,7 +866,7 @@ def test_lock_is_taken_even_if_the_own_marker_cannot_be_removed(world: World) ->
     world.hold(me)
     taken(
         acquire_registry_lock(
-            home._replace(disk=Refusing("unlink", world.marker(me), errno.EIO)), RegistryLockTimeout.HEARTBEAT
+            home.replace(disk=Refusing("unlink", world.marker(me), errno.EIO)), RegistryLockTimeout.HEARTBEAT
         )
     )
     assert os.path.exists(world.marker(me))
@@ -886,7 +886,7 @@ def test_wait_for_another_threads_turn_is_bounded(world: World) -> None:
         (RegistryLockTimeout.RULED, 10.0),
     ):
         began = world.clock.mono
-        assert refused(acquire_registry_lock(home._replace(disk=disk), wait)) == (
+        assert refused(acquire_registry_lock(home.replace(disk=disk), wait)) == (
             f"registry lock {world.lock} was not tried: another thread of this daemon held its turn past the bound"
         )
         assert world.clock.mono - began == pytest.approx(bound)
@@ -1028,7 +1028,7 @@ def test_no_marker_is_made_from_a_field_that_would_lead_out_of_the_home(world: W
 
 def test_clear_says_that_a_free_lock_is_free(world: World) -> None:
     assert clear_stale_lock(world.process()) == LockAlreadyFree(f"registry lock {world.lock} is free")
-    home = world.process()._replace(path=f"{world.path}/none")
+    home = world.process().replace(path=f"{world.path}/none")
     assert clear_stale_lock(home) == LockAlreadyFree(f"registry lock {home.registry_lock_path} is free")
     assert not os.path.exists(home.path)
 

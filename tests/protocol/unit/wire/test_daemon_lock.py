@@ -74,7 +74,7 @@ def test_kernel_decides_the_lock_whatever_its_file_says(home: CommHome, said: by
 @pytest.mark.parametrize("kind", ["nfs4", "nfs", "9p", "fuse.sshfs"])
 def test_lock_on_a_network_mount_is_refused_with_a_hint(home: CommHome, kind: str) -> None:
     """`daemon.lock` belongs in the state root and must not be on a network mount."""
-    shared = home._replace(disk=MountedDisk(f"27 1 0:40 / / rw - {kind} srv:/ rw\n".encode()))
+    shared = home.replace(disk=MountedDisk(f"27 1 0:40 / / rw - {kind} srv:/ rw\n".encode()))
     refused = daemon_lock.try_acquire_daemon_lock(shared, os.environ)
     assert isinstance(refused, DaemonLockUnavailable)
     assert refused.reason.startswith(f"{paths.daemon_state_folder(os.environ)} is on {kind}, ")
@@ -87,9 +87,9 @@ def test_lock_is_refused_if_the_mac_says_that_the_mount_is_not_local(
 ) -> None:
     monkeypatch.setattr("sys.platform", "darwin")
     assert isinstance(
-        daemon_lock.try_acquire_daemon_lock(home._replace(disk=MountedDisk(b"")), os.environ), DaemonLockUnavailable
+        daemon_lock.try_acquire_daemon_lock(home.replace(disk=MountedDisk(b"")), os.environ), DaemonLockUnavailable
     )
-    held = daemon_lock.try_acquire_daemon_lock(home._replace(disk=MountedDisk(FRESH_MOUNT)), os.environ)
+    held = daemon_lock.try_acquire_daemon_lock(home.replace(disk=MountedDisk(FRESH_MOUNT)), os.environ)
     assert isinstance(held, HeldDaemonLock)
     daemon_lock.release_daemon_lock(home, held)
 
@@ -103,7 +103,7 @@ def test_failed_step_of_taking_the_lock_is_reported(home: CommHome, step: str) -
         def fail(self, *words: object) -> None:
             raise OSError(30, f"Read-only file system {len(words)}")
 
-    refused = daemon_lock.try_acquire_daemon_lock(home._replace(disk=Failing()), os.environ)
+    refused = daemon_lock.try_acquire_daemon_lock(home.replace(disk=Failing()), os.environ)
     assert isinstance(refused, DaemonLockUnavailable)
     assert "Read-only file system" in refused.reason
 
@@ -150,7 +150,7 @@ def test_mac_is_asked_about_the_parent_folder_if_the_state_root_does_not_exist_y
     monkeypatch.setenv("XDG_STATE_HOME", f"{state}/not/there")
     for folder in (state, "/"):
         assert isinstance(
-            daemon_lock.try_acquire_daemon_lock(home._replace(disk=Asked()), os.environ), DaemonLockUnavailable
+            daemon_lock.try_acquire_daemon_lock(home.replace(disk=Asked()), os.environ), DaemonLockUnavailable
         )
         assert asked.pop() == folder
         monkeypatch.setenv("XDG_STATE_HOME", "/not/there")

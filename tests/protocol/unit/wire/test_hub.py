@@ -58,7 +58,7 @@ async def test_recipients_answer_to_an_offer_counts_if_another_machine_disconnec
     offer = await recipient.offers.get()
     _ = await other.offers.get()
     mail_hub.remove_link(other)
-    mail_hub.handle_response(recipient, offer._replace(kind="res", payload={"ok": True}))
+    mail_hub.handle_response(recipient, offer.replace(kind="res", payload={"ok": True}))
     assert isinstance(await delivery, InboxDeliverySuccess)
 
 

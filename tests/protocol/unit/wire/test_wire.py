@@ -363,7 +363,7 @@ def test_length_of_a_blob_after_a_frame_is_a_whole_number_of_bytes(length: objec
 
 def test_hello_names_the_comm_home_only_to_this_machines_daemon(peer: ScriptedDaemon) -> None:
     """Another box's daemon has another comm home, by another path or by the same."""
-    me = ME._replace(comm_home="/h/comm")
+    me = ME.replace(comm_home="/h/comm")
     assert wire.send_request(SystemClock(), peer.endpoint, me, "ping", {}, 60.0) == DaemonResponse(OK)
     assert b'"comm_home":"/h/comm"' in peer.received_bytes[0]
     assert b"comm_home" not in wire.encode_hello(ME)

@@ -73,10 +73,10 @@ def counted(home: CommHome) -> None:
 
 
 def not_read(home: CommHome) -> None:
-    torn = home._replace(disk=Torn())
+    torn = home.replace(disk=Torn())
     assert inbox.read_unread_batch(torn, "a") == InboxReadFailed("Input/output error")
     assert inbox.count_unread(torn, "a") == InboxReadFailed("Input/output error")
-    assert inbox.count_unread(home._replace(disk=TornLater()), "a") == InboxReadFailed("Input/output error")
+    assert inbox.count_unread(home.replace(disk=TornLater()), "a") == InboxReadFailed("Input/output error")
 
 
 def engine(home: CommHome) -> None:
@@ -85,7 +85,7 @@ def engine(home: CommHome) -> None:
     assert isinstance(daemon_lock.try_acquire_daemon_lock(home, os.environ), daemon_lock.DaemonLockHolder)
     assert daemon_lock.read_last_lock_holder(home, os.environ).pid
     daemon_lock.release_daemon_lock(home, held)
-    refused = daemon_lock.try_acquire_daemon_lock(home._replace(disk=Lockless()), os.environ)
+    refused = daemon_lock.try_acquire_daemon_lock(home.replace(disk=Lockless()), os.environ)
     assert isinstance(refused, daemon_lock.DaemonLockUnavailable)
 
 
@@ -108,7 +108,7 @@ def looked_into(home: CommHome) -> None:
     assert isinstance(inbox_pages.read_inbox_page_without_marking_read(home, "a", 1), inbox_pages.InboxPage)
     assert isinstance(inbox_pages.read_inbox_page_without_marking_read(home, "a", 1, 2), inbox_pages.InboxPage)
     assert isinstance(inbox_pages.search_inbox_backwards(home, "a", None, 10, bool), inbox_pages.InboxSearchMatches)
-    torn = home._replace(disk=Torn())
+    torn = home.replace(disk=Torn())
     assert inbox_pages.read_inbox_page_without_marking_read(torn, "a", 1) == InboxReadFailed("Input/output error")
     assert inbox_pages.search_inbox_backwards(torn, "a", None, 10, bool) == InboxReadFailed("Input/output error")
 

@@ -413,7 +413,7 @@ async def test_handler_knows_the_transport_and_process_that_a_command_came_from(
         if kind == "local"
         else CommandOrigin(CommandOriginChannel.WINDOW, os.getpid())
     )
-    assert [origin._replace(terminal="") for origin in origins] == [
+    assert [origin.replace(terminal="") for origin in origins] == [
         window,
         CommandOrigin(CommandOriginChannel.SOCKET, os.getpid()),
     ]

@@ -34,7 +34,7 @@ class Ahead(SystemClock):
 @asynccontextmanager
 async def watching(comm_home, *, remote=False):
     """Yield an engine and its window, once that shows a dead lock and a row's stamp is due."""
-    home = put_entries(comm_home, anna=DONE)._replace(clock=Ahead())
+    home = put_entries(comm_home, anna=DONE).replace(clock=Ahead())
     kill(hold_lock(home))
     dead = Path(home.registry_lock_path).rename(comm_home.parent / "dead")
     async with AsyncExitStack() as stack:

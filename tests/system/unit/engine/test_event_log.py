@@ -112,7 +112,7 @@ CASES = [
         [
             RegistryLockInspected(HELD, 1.0),
             RegistryLockInspected(HELD, 3.5),
-            RegistryLockInspected(HELD._replace(record="s", holder="x pid 3"), 4.0),
+            RegistryLockInspected(HELD.replace(record="s", holder="x pid 3"), 4.0),
         ],
         [
             EventLogLineContent(
@@ -215,5 +215,5 @@ def test_failed_step_of_writing_the_file_is_reported(home: CommHome, step: str) 
         event_log.append_to_event_log(home, os.environ, [line("x" * 1990)] * (log_file.FILE_BYTES // 2100))
     with pytest.raises(UnreadableError, match="could not be written: No space left on device"):
         event_log.append_to_event_log(
-            home._replace(disk=Failing()), os.environ, [line("x" * 1990)] * (log_file.FILE_BYTES // 2100)
+            home.replace(disk=Failing()), os.environ, [line("x" * 1990)] * (log_file.FILE_BYTES // 2100)
         )

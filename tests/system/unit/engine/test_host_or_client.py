@@ -270,7 +270,7 @@ async def left(home: CommHome, on_leave: str, rows: int) -> tuple[str, str]:
     pool = GrowingThreadPool("test", 2)
     leaving = DaemonHandover(home, environ(), pool.run)
     async with connect(home) as one:
-        fleet = one.fleet._replace(rows={str(number): ROW for number in range(rows)})
+        fleet = one.fleet.replace(rows={str(number): ROW for number in range(rows)})
         await leaving.start_daemon_if_needed(fleet, on_leave)
     await leaving.wait_for_daemon()
     pool.close()
@@ -342,15 +342,15 @@ async def test_exit_says_where_to_find_out_why_the_daemon_cannot_run(comm_home: 
 async def test_daemon_started_for_the_rows_ends_a_while_after_the_last_one(comm_home: Path) -> None:
     async with engine_at(put_entries(comm_home), window=False) as engine:
         await eventually(lambda: engine.rows is not None, "its own rows: none")
-        engine.core.fleet = engine.fleet._replace(rows={"a": ROW})
+        engine.core.fleet = engine.fleet.replace(rows={"a": ROW})
         told = asyncio.Event()
         waiting = asyncio.create_task(stop_when_idle(engine, told, 0.3))
         await asyncio.sleep(0.6)
         assert not told.is_set()
-        engine.core.fleet = engine.fleet._replace(rows={"a": ROW._replace(phase="ended_no_respawn")}, is_away=True)
+        engine.core.fleet = engine.fleet.replace(rows={"a": ROW.replace(phase="ended_no_respawn")}, is_away=True)
         await asyncio.sleep(0.6)
         assert not told.is_set()
-        engine.core.fleet = engine.fleet._replace(is_away=False)
+        engine.core.fleet = engine.fleet.replace(is_away=False)
         await eventually(told.is_set, "nobody needs it")
         await waiting
 
@@ -360,9 +360,9 @@ def test_takeover_is_within_three_seconds_even_if_every_pause_runs_in_full() -> 
 
 
 async def test_exit_message_does_not_count_a_shell_as_an_agent(comm_home: Path) -> None:
-    rows = {"a": ROW, "b": ROW._replace(agent="none", foreground_agent="codex"), "c": ROW._replace(agent="none")}
+    rows = {"a": ROW, "b": ROW.replace(agent="none", foreground_agent="codex"), "c": ROW.replace(agent="none")}
     home = put_entries(comm_home)
     leaving = DaemonHandover(home, environ(), asyncio.to_thread)
     async with connect(home) as client:
-        await leaving.start_daemon_if_needed(client.fleet._replace(rows=rows), "never")
+        await leaving.start_daemon_if_needed(client.fleet.replace(rows=rows), "never")
     assert leaving.exit_message.startswith("Your 2 agents and 1 shell keep running")

@@ -419,7 +419,7 @@ async def test_send_waits_for_a_join_that_is_listed_but_unfinished_and_is_then_f
                 sent.wait(DEADLINE_SECS)
             return super().replace(draft, path, *more, **how)
 
-    async with engine(put_entries(comm_home, anna=DONE)._replace(disk=SlowSelfFile())) as one:
+    async with engine(put_entries(comm_home, anna=DONE).replace(disk=SlowSelfFile())) as one:
         await eventually(lambda: "operator-box" in one.fleet.registry_entries, "the entry")
         asyncio.get_running_loop().call_later(0.2, sent.set)
         assert (await one.run_command(SendMessage("anna", "hello"))).message == "filed -> @anna"
@@ -461,7 +461,7 @@ async def test_counting_in_a_read_only_engine_creates_no_lock_file(comm_home: Pa
         lock.unlink()
     async with engine(home, WHY) as one:
         await looked(one)
-        assert one.fleet.get_mail("anna") == one.fleet.get_mail("anna")._replace(
+        assert one.fleet.get_mail("anna") == one.fleet.get_mail("anna").replace(
             count_status=MailCountStatus.COUNTED, unread=1
         )
         assert list((comm_home / "inbox").glob("*.lock")) == []

@@ -248,7 +248,7 @@ async def test_link_gives_the_hubs_reason_for_a_refused_hello(comm_home: Path, h
         words = "hello refused: this host has said hello as two OS accounts"
         await eventually(lambda: one.faults)
         assert one.faults[0] == f"the link to hub failed: {words}"
-        assert one.link.status()._replace(since_s=0, next_try_s=0) == LinkStatus("hub", why=words)
+        assert one.link.status().replace(since_s=0, next_try_s=0) == LinkStatus("hub", why=words)
         assert not one.well
         hub.welcome = WELCOME
         await hub.meet()

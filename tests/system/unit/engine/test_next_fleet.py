@@ -94,13 +94,13 @@ def test_seeing_the_same_lock_record_again_raises_its_count_and_age() -> None:
 
 
 def test_counting_restarts_for_another_lock_holder() -> None:
-    fleet = folded(RegistryLockInspected(HELD, 100.0), RegistryLockInspected(HELD._replace(record="other"), 103.0))
+    fleet = folded(RegistryLockInspected(HELD, 100.0), RegistryLockInspected(HELD.replace(record="other"), 103.0))
     assert (fleet.lock.inspection_count, fleet.lock.is_stuck) == (1, False)
 
 
 def test_one_sighting_of_an_old_lock_file_raises_no_banner() -> None:
     """A clock of the file server that is far behind makes every lock look old."""
-    fleet = folded(RegistryLockInspected(HELD._replace(age_s=3600.0), 100.0))
+    fleet = folded(RegistryLockInspected(HELD.replace(age_s=3600.0), 100.0))
     assert not fleet.lock.is_stuck
 
 
@@ -116,14 +116,14 @@ def test_nothing_of_the_holder_stays_once_the_lock_is_free() -> None:
 
 def test_change_only_in_the_locks_age_notifies_nobody() -> None:
     fleet = folded(RegistryLockInspected(HELD, 100.0), RegistryLockInspected(HELD, 103.0))
-    assert folded(RegistryLockInspected(HELD._replace(age_s=5.0), 105.0), start=fleet).revision == fleet.revision
+    assert folded(RegistryLockInspected(HELD.replace(age_s=5.0), 105.0), start=fleet).revision == fleet.revision
 
 
 def test_one_sighting_of_a_brief_write_lock_notifies_nobody() -> None:
     """Fifty writes a second would otherwise be a hundred repaints."""
     free = folded(RegistryLockInspected(RegistryLockState(RegistryLockPhase.FREE), 100.0))
     met = folded(RegistryLockInspected(HELD, 101.0), start=free)
-    another = folded(RegistryLockInspected(HELD._replace(record="other"), 101.1), start=met)
+    another = folded(RegistryLockInspected(HELD.replace(record="other"), 101.1), start=met)
     again = folded(RegistryLockInspected(RegistryLockState(RegistryLockPhase.FREE), 101.2), start=another)
     assert {free.revision} == {fleet.revision for fleet in (met, another, again)}
     assert folded(RegistryLockInspected(HELD, 101.5), start=met).revision > met.revision
@@ -153,7 +153,7 @@ def test_changed_row_is_visible_to_the_user() -> None:
     assert dict(fleet.rows) == {"ws-a-1": row}
     again = folded(FleetFieldsUpdated({"rows": {row.id: row}}), start=fleet)
     assert again.revision == fleet.revision
-    after = folded(FleetFieldsUpdated({"rows": {row.id: row._replace(phase="ready")}}), start=fleet)
+    after = folded(FleetFieldsUpdated({"rows": {row.id: row.replace(phase="ready")}}), start=fleet)
     assert after.revision == fleet.revision + 1
     assert dict(folded(FleetFieldsUpdated({"rows": {}}), start=after).rows) == {}
 

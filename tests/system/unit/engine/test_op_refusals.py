@@ -190,7 +190,7 @@ async def test_no_session_is_called_answerable_if_phone_answers_do_not_work(ops,
     monkeypatch.setattr(window_ops.switch, "read_phone_answer_settings", lambda *_: True)
     monkeypatch.setattr(window_ops.unhooked_needs, "list_sessions_answerable_by_phone", lambda _: ["s"])
     assert (await ops.ask(USER, "tui.person"))["pushes"] == ["s"]
-    ops.engine.fleet = ops.engine.fleet._replace(service_failures=(ServiceFailure("answers", "no route", 0),))
+    ops.engine.fleet = ops.engine.fleet.replace(service_failures=(ServiceFailure("answers", "no route", 0),))
     assert (await ops.ask(USER, "tui.person"))["pushes"] == []
 
 

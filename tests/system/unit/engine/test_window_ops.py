@@ -76,7 +76,7 @@ async def do(one: InProcessDaemon, command: str, **fields: object) -> Any:
 
 async def test_fleet_matches_list_json_and_has_its_revision(one: InProcessDaemon) -> None:
     agents = {"web": RegistryEntry("web", host="atlas")}
-    one.engine.fleet = one.engine.fleet._replace(registry_entries=agents, revision=41)
+    one.engine.fleet = one.engine.fleet.replace(registry_entries=agents, revision=41)
     said = await request_like_script(one.path, "tui.fleet", {})
     assert said["revision"] == 41
     expected = as_json.serialize_fleet(one.engine.fleet, one.engine.now())

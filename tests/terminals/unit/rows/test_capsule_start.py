@@ -51,7 +51,7 @@ class Start:
         self.stack = stack
         self.signals = []
         self.recorded_first = None
-        self.args = capsule.parse_args(WORDS.split())._replace(row=str(folder))
+        self.args = capsule.parse_args(WORDS.split()).replace(row=str(folder))
         self.error = None
         self.socket = Path(paths.capsule_socket_path(str(folder)))
         create_socket = capsule.capsule_server.create_listening_socket
@@ -135,10 +135,10 @@ def test_nothing_is_forked_if_the_row_is_locked_or_the_program_is_missing(start,
     start.disk.open = open_file
     monkeypatch.setattr(capsule, "Disk", lambda: start.disk)
     monkeypatch.setattr(os, "fork", lambda: pytest.fail("forked"))
-    assert "no program" in capsule.start_capsule(start.args._replace(argv=("/no/such",))).line
+    assert "no program" in capsule.start_capsule(start.args.replace(argv=("/no/such",))).line
     with open(tmp_path / "supervisor.lock", "wb") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        assert capsule.start_capsule(start.args._replace(argv=("/bin/sh",))).code == capsule.EXIT_ROW_LOCKED
+        assert capsule.start_capsule(start.args.replace(argv=("/bin/sh",))).code == capsule.EXIT_ROW_LOCKED
 
 
 def test_forked_terminal_process_leaves_the_users_terminal_and_scope(start, monkeypatch):
@@ -157,7 +157,7 @@ def test_forked_terminal_process_leaves_the_users_terminal_and_scope(start, monk
         patch.setattr(os, "setsid", lambda: calls.append("session"))
         patch.setattr(os, "dup2", lambda _, target: calls.append(target))
         patch.setattr(signal, "signal", lambda *args: calls.append(args))
-        capsule.start_capsule(start.args._replace(argv=("/bin/sh",)))
+        capsule.start_capsule(start.args.replace(argv=("/bin/sh",)))
     assert {"session", "scope", 0, 1, 2, (signal.SIGHUP, signal.SIG_IGN), (signal.SIGINT, signal.SIG_IGN)} <= set(calls)
 
 
@@ -166,7 +166,7 @@ def test_start_is_refused_if_a_folder_is_unusable_or_the_child_dies(start, tmp_p
     assert ("cannot be recorded" in start.run().line, start.recorded_first) == (True, None)
     with open(os.devnull, "rb") as silence:
         assert capsule._read_start_report_from_child(silence.fileno()).code == capsule.EXIT_REFUSED
-    assert "cannot be used" in capsule.start_capsule(start.args._replace(row="/dev/null/row", argv=("/bin/sh",))).line
+    assert "cannot be used" in capsule.start_capsule(start.args.replace(row="/dev/null/row", argv=("/bin/sh",))).line
     gone = tmp_path / "gone"
     gone.mkdir()
     monkeypatch.chdir(gone)

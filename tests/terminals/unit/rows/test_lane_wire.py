@@ -153,7 +153,7 @@ def test_key_survives_a_round_trip(name: str, ctrl: bool, alt: bool, shift: bool
     key = KeyPress(name, ctrl, alt, shift)
     line = capsule_protocol.encode_line({"id": 1, "keys": [capsule_protocol.encode_key(key)]})
     back = capsule_protocol.decode_keys(capsule_protocol.decode_line(line[:-1]))[0]
-    assert back == key._replace(name=name.encode("utf-8", "replace").decode())
+    assert back == key.replace(name=name.encode("utf-8", "replace").decode())
 
 
 def test_mouse_event_survives_a_round_trip() -> None:

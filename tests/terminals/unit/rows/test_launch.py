@@ -92,7 +92,7 @@ def test_program_is_not_used_if_it_is_only_in_the_current_folder_or_cannot_run(e
     for shell in ("bin/claude", str(tmp_path), str(write(tmp_path / "text", ""))):
         assert plan(environ | {"SHELL": shell}, row_of("none")).argv == ("/bin/sh",)
     assert not program_help.program_supports_option("/no/such", "--x", {})
-    script = catalog.SHELL._replace(key="mine", program="python", start=("agent.py",))
+    script = catalog.SHELL.replace(key="mine", program="python", start=("agent.py",))
     assert arguments.find_interactive_agent_in_command(["python"], {"mine": script}) is None
 
 

@@ -40,7 +40,7 @@ def made(row: str, run: str, disk: Disk | None = None) -> RunFolderWriter:
     """Return a run that has begun and points to itself."""
     one = RunFolderWriter(disk or Disk(), row, run)
     assert one.open() is None
-    one.write_record(SAID._replace(run=run))
+    one.write_record(SAID.replace(run=run))
     one.mark_as_current_run()
     return one
 
@@ -56,11 +56,11 @@ def test_run_record_reads_back_whole(row: str) -> None:
     one = made(row, RUNS[0])
     assert run_folder.read_current_run_id(Disk(), row) == RUNS[0]
     assert run_folder.read_run_record(Disk(), row, RUNS[0]) == SAID
-    ended = SAID._replace(ended=200.25, signal=9, reason="the row was destroyed")
+    ended = SAID.replace(ended=200.25, signal=9, reason="the row was destroyed")
     one.write_record(ended)
     assert run_folder.read_run_record(Disk(), row, RUNS[0]) == ended
     assert ended.exit_description == "it was ended by signal 9 (the row was destroyed)"
-    assert SAID._replace(ended=1.0, exit=3).exit_description == "it exited with 3"
+    assert SAID.replace(ended=1.0, exit=3).exit_description == "it exited with 3"
     assert not SAID.exit_description
 
 
@@ -152,7 +152,7 @@ def test_record_is_the_old_or_the_new_one_if_any_step_of_the_end_fails(tmp_path:
         os.mkdir(row)
         one = made(row, RUNS[0])
         one._disk = disk
-        ended = SAID._replace(ended=5.0, exit=0)
+        ended = SAID.replace(ended=5.0, exit=0)
         one.write_record(ended)
         return row, ended
 

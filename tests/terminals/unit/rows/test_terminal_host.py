@@ -348,7 +348,7 @@ def test_client_that_stops_reading_is_dropped_and_nothing_piles_up(server):
     server.viewers[0].wants_copies = True
     server.viewers[0].signs = NO_TERMINAL_STATUS
     server.server.broadcast_clipboard("secret")
-    server.server.broadcast_status(NO_TERMINAL_STATUS._replace(title="new"))
+    server.server.broadcast_status(NO_TERMINAL_STATUS.replace(title="new"))
     assert (len(server.read(slow)), server.read(other)) == (1 << 18, b"")
     server.tick(capsule_server.STALL_SECS)
     assert (server.read(slow), server.read(stalled)) == (b"", None)

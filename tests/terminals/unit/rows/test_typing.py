@@ -25,9 +25,9 @@ pytestmark = [
 
 
 ASKED = ParsedDialog(("Run make?",), ("Yes", "No"), OptionSelectionMethod.NUMBER, body=("Run make?",))
-OTHER = ASKED._replace(lines=("Run rm?",), body=("Run rm?",))
-CUT = ASKED._replace(is_truncated=True)
-MENU = ASKED._replace(method=OptionSelectionMethod.DOWN)
+OTHER = ASKED.replace(lines=("Run rm?",), body=("Run rm?",))
+CUT = ASKED.replace(is_truncated=True)
+MENU = ASKED.replace(method=OptionSelectionMethod.DOWN)
 
 
 class Terminal:
@@ -102,14 +102,14 @@ def screens_are_dialogs(monkeypatch):
         ([None], {}, "1", "", "too late"),
         ([OTHER], {}, "1", "", "too late"),
         ([OTHER], {}, "0", "", "too late"),
-        ([ASKED._replace(lines=(*ASKED.lines, "And rm?"))], {}, "1", "", "too late"),
+        ([ASKED.replace(lines=(*ASKED.lines, "And rm?"))], {}, "1", "", "too late"),
         ([OTHER, OTHER, ASKED, OTHER], {}, "1", "", "too late"),
         ([CUT] * 5, {}, "1", "", "does not show all"),
         ([CUT] * 5, {"tall": ASKED}, "0", "escape", "Answered “Esc”"),
         ([CUT] * 5, {"tall": ASKED}, "1", "1", "Answered “Yes”"),
-        ([MENU], {"after_key": [MENU._replace(focused=1)]}, "2", "down enter", "Answered “No”"),
+        ([MENU], {"after_key": [MENU.replace(focused=1)]}, "2", "down enter", "Answered “No”"),
         ([MENU], {"after_key": [MENU]}, "2", "down", "did not follow"),
-        ([MENU], {"after_key": [MENU._replace(focused=1, body=OTHER.body)]}, "2", "down", "did not follow"),
+        ([MENU], {"after_key": [MENU.replace(focused=1, body=OTHER.body)]}, "2", "down", "did not follow"),
     ],
 )
 async def test_answer_goes_only_to_the_whole_dialog_that_was_seen(screens, options, key, typed, sentence):

@@ -167,7 +167,7 @@ def test_no_digit_is_typed_if_a_text_field_may_have_focus(options):
 
 def test_option_that_leaves_the_dialog_open_is_not_an_answer():
     offer = ParsedDialog((), ("Yes", "No", "Type something."), OptionSelectionMethod.NUMBER, kind="permission")
-    assert (offer.deny_option_index, offer._replace(space_ticks=True).deny_option_index) == (1, None)
+    assert (offer.deny_option_index, offer.replace(space_ticks=True).deny_option_index) == (1, None)
     assert offer.does_option_keep_dialog_open(2)
 
 

@@ -348,7 +348,7 @@ def test_enter_stays_pending_if_the_line_is_not_seen_alone(seen: TerminalObserva
     assert isinstance(typist.choose_next_step(seen, 2.0), WaitAndRecheckStep)
     deadline = 11.5 if seen.queued else 4.5  # an agent that is behind gets longer
     assert isinstance(
-        typist.choose_next_step(seen._replace(user_idle_s=seen.user_idle_s and 2.0), deadline), EndWakeAttemptStep
+        typist.choose_next_step(seen.replace(user_idle_s=seen.user_idle_s and 2.0), deadline), EndWakeAttemptStep
     )
     assert typist.enter_pending
 

@@ -88,7 +88,7 @@ class Machine:
     def change(self, changes):
         for name, value in changes.items():
             if name in DaemonLockHolder._fields:
-                self.holder = self.holder._replace(**{name: value})
+                self.holder = self.holder.replace(**{name: value})
             else:
                 setattr(self, name, value)
 

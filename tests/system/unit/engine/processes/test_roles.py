@@ -28,7 +28,7 @@ pytestmark = pytest.mark.guard
 
 
 OLD = DaemonLockHolder("4242", "", "daemon", "0.0.1", "1")
-NEW = OLD._replace(version="999.0.0")
+NEW = OLD.replace(version="999.0.0")
 
 
 @pytest.fixture
@@ -51,7 +51,7 @@ def stand_in_lock(role, **fields):
     ("holders", "signals"),
     [
         ([OLD, OLD, DaemonLockHolder("")], [signal.SIGTERM]),
-        ([OLD._replace(process_kind="dashboard")] * 3, []),
+        ([OLD.replace(process_kind="dashboard")] * 3, []),
         ([NEW] * 3, []),
     ],
 )
@@ -65,7 +65,7 @@ def test_upgrade_does_not_kill_a_holder_that_is_a_dashboard_newer_or_gone(home, 
     )
     foreground._replace_older_daemon(home, stand_in_lock(EngineRole.HOST))
     assert sent == signals
-    assert not versions.is_left_behind(OLD._replace(process_kind="something else"))
+    assert not versions.is_left_behind(OLD.replace(process_kind="something else"))
 
 
 def test_daemon_refuses_to_start_if_another_listens_on_its_socket(home):
@@ -136,7 +136,7 @@ async def test_window_sends_no_prompt_if_an_agent_runs_it_or_its_engine_is_gone(
 
 
 async def test_window_does_not_connect_to_an_engine_that_serves_another_message_folder(home, monkeypatch):
-    async with serve(home._replace(path="/elsewhere"), why_not_user=lambda *_: "") as served:
+    async with serve(home.replace(path="/elsewhere"), why_not_user=lambda *_: "") as served:
         monkeypatch.setattr(socket_client.about, "get_package_version", lambda: served.server.config.version)
         environ = {**os.environ, "SOT_SELF_HOST": "renamed"}
         result = await socket_client.connect_to_engine(home, environ, served.path, asyncio.to_thread)
@@ -152,7 +152,7 @@ async def test_command_is_held_back_from_a_silent_engine_until_it_answers_or_the
     window._loop = asyncio.get_running_loop()
     engine = FakeEngine(home)
     answering = engine.fleet
-    engine.fleet = answering._replace(waiting_for="Waiting")
+    engine.fleet = answering.replace(waiting_for="Waiting")
     window._set_transport(engine)
     sending = asyncio.create_task(window._send_command(DeleteDraft("slot")))
     await eventually(lambda: window._held)
