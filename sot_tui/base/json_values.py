@@ -143,7 +143,7 @@ def decode_value(kind: Any, data: Any, *, lenient: bool = False) -> Any:
         return _decode_tuple(args, data, lenient=lenient)
     if origin in {Mapping, dict} and args[0] is str:
         mapping = _decode_mapping(args[1], data, lenient=lenient)
-        return mapping if origin is dict else types.MappingProxyType(mapping)
+        return mapping if origin is dict else frozendict(mapping)
     raise JsonDecodingError(f"{data!r} is no {getattr(kind, '__name__', kind)}")
 
 

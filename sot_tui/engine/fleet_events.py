@@ -7,7 +7,6 @@ the time of that read (WRI-11).
 """
 
 from collections.abc import Mapping
-from types import MappingProxyType
 from typing import Any, assert_never
 
 from sot_tui.engine.command_types.frozen_dataclass import frozen
@@ -162,15 +161,15 @@ _FREE = RegistryLockState(RegistryLockPhase.FREE)
 
 
 def _freeze_mapping(value: Any) -> Any:
-    return MappingProxyType(dict(value)) if isinstance(value, Mapping) else value
+    return frozendict(value) if isinstance(value, Mapping) else value
 
 
 def _apply_registry_loaded_event(fleet: Fleet, event: RegistryLoaded) -> Fleet:
     state = RegistryReadResult(RegistryReadStatus.PRESENT, event.at, version=event.version)
     if event.agents == fleet.registry_entries:
         return fleet.replace(registry=state)
-    agents = MappingProxyType({handle: event.agents[handle] for handle in sorted(event.agents)})
-    mail = MappingProxyType({handle: mail for handle, mail in fleet.mail.items() if handle in agents})
+    agents = frozendict({handle: event.agents[handle] for handle in sorted(event.agents)})
+    mail = frozendict({handle: mail for handle, mail in fleet.mail.items() if handle in agents})
     return fleet.replace(registry_entries=agents, mail=mail, registry=state)
 
 
@@ -184,7 +183,7 @@ def _apply_mail_counts(fleet: Fleet, counts: Mapping[str, InboxSummary]) -> Flee
         succeeded = new.count_status is MailCountStatus.COUNTED
         kept = new.replace(unread=old.unread, oldest=old.oldest, total=old.total, not_news=old.not_news)
         mail[handle] = new if succeeded else kept.replace(asked=old.asked, newest_at=old.newest_at)
-    return fleet.replace(mail=MappingProxyType(mail))
+    return fleet.replace(mail=frozendict(mail))
 
 
 def _apply_service_failure(fleet: Fleet, service: str, message: str, at: float) -> Fleet:

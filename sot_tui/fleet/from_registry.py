@@ -4,7 +4,6 @@ The dashboard shows it during startup. Full snapshots start from it and add the 
 """
 
 from collections.abc import Mapping
-from types import MappingProxyType
 from typing import Any
 
 from sot_tui.base.errors import RefusedError, SotError
@@ -39,9 +38,9 @@ _FACTS_BY_STATE = {
 class ParsedRegistryAgents(Record):
     """The agents parsed from the registry, with each entry's raw text for detecting changes."""
 
-    agents: Mapping[str, RegistryEntry] = MappingProxyType({})
+    agents: Mapping[str, RegistryEntry] = frozendict()
     """Keyed and sorted by handle."""
-    texts: Mapping[str, str] = MappingProxyType({})
+    texts: Mapping[str, str] = frozendict()
 
 
 _NO_AGENTS = ParsedRegistryAgents()
@@ -57,7 +56,7 @@ def parse_registry_agents(snapshot: Registry, previous: ParsedRegistryAgents = _
         else parse_agent(handle, snapshot.entries_by_handle[handle])
         for handle in sorted(snapshot.entries_by_handle)
     }
-    return ParsedRegistryAgents(MappingProxyType(agents), texts)
+    return ParsedRegistryAgents(frozendict(agents), texts)
 
 
 def get_user_mail_address(host: str, settings: Config) -> str:
@@ -105,7 +104,7 @@ def build_startup_agent_snapshot(home: CommHome, environ: Mapping[str, str], set
     # The user has not joined yet.
     others = {handle: agent for handle, agent in initial.registry_entries.items() if handle != initial.operator}
     return initial.replace(
-        operator="", registry_entries=MappingProxyType(others), snoozes=snoozes.read_snoozes(home, environ).by_handle
+        operator="", registry_entries=frozendict(others), snoozes=snoozes.read_snoozes(home, environ).by_handle
     )
 
 

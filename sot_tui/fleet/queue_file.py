@@ -1,7 +1,6 @@
 """The prompt queues on disk: `tui/prompts.json`. The engine writes it; commands only read it."""
 
 from collections.abc import Mapping
-from types import MappingProxyType
 from typing import Any
 
 from sot_tui.base import paths
@@ -107,7 +106,7 @@ class QueueFileContents(Record):
     queues: Mapping[str, StoredPromptQueue]
     delivered: tuple[str, ...] = ()
     """The ids of the latest delivered prompts, so that a repeated command is recognised."""
-    sent: Mapping[str, SentPrompt] = MappingProxyType({})
+    sent: Mapping[str, SentPrompt] = frozendict()
     """By queue key."""
 
 

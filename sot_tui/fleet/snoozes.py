@@ -6,7 +6,6 @@ snoozed, so no waiting agent stays hidden. An unreadable file is never overwritt
 """
 
 from collections.abc import Mapping
-from types import MappingProxyType
 
 from sot_tui.base import paths
 from sot_tui.base.errors import UnreadableError
@@ -33,10 +32,10 @@ def read_snoozes(home: CommHome, environ: Mapping[str, str]) -> StoredSnoozes:
     try:
         stored = _snooze_file(home, environ).read_or_default_only_if_missing(lambda fields: fields.get(home.path), None)
     except UnreadableError as error:
-        return StoredSnoozes(MappingProxyType({}), error.message)
+        return StoredSnoozes(frozendict(), error.message)
     entries = stored.items() if isinstance(stored, dict) else ()
     parsed = {handle: decode_stored_or_none(AgentStateWhenSnoozed, snooze) for handle, snooze in entries}
-    return StoredSnoozes(MappingProxyType({handle: snooze for handle, snooze in parsed.items() if snooze is not None}))
+    return StoredSnoozes(frozendict({handle: snooze for handle, snooze in parsed.items() if snooze is not None}))
 
 
 def write_snoozes(home: CommHome, environ: Mapping[str, str], by_handle: Mapping[str, AgentStateWhenSnoozed]) -> str:

@@ -5,7 +5,6 @@ overwritten, and unknown keys are preserved.
 """
 
 from collections.abc import Mapping
-from types import MappingProxyType
 
 from sot_tui.base import paths
 from sot_tui.base.errors import UnreadableError
@@ -34,7 +33,7 @@ class AgentAnnotations(Record):
 class UserMarks(Record):
     """The names, notes and flags (marks) that the user has set on agents, by agent key."""
 
-    by_key: Mapping[str, Mapping[str, object]] = MappingProxyType({})
+    by_key: Mapping[str, Mapping[str, object]] = frozendict()
     error: str = ""
     """Why the marks could not be read or saved."""
 

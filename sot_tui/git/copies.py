@@ -5,7 +5,6 @@
 
 import os
 from collections.abc import Mapping
-from types import MappingProxyType
 
 from sot_tui.base.disk import Disk
 from sot_tui.base.json_file import JsonFile, stored_as
@@ -21,11 +20,11 @@ class ProjectCopy(Record):
     home: str
     project: str
     """The project's folder at home."""
-    sent: Mapping[str, str] = MappingProxyType({})
+    sent: Mapping[str, str] = frozendict()
     """The commit that was last sent, by branch. What a branch has beyond that is the server's own work."""
-    settings: Mapping[str, str] = MappingProxyType({})
+    settings: Mapping[str, str] = frozendict()
     """The git settings that were last sent. One that has another value now was chosen here, and stays."""
-    files: Mapping[str, str] = MappingProxyType({})
+    files: Mapping[str, str] = frozendict()
     """The digest of each copied file as it was last sent. One that has another now was edited here, and stays."""
     phone: str | None = None
     """The digest of the phone's address, if this project's home has sent it."""

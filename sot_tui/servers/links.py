@@ -6,7 +6,6 @@ A link outlasts `machine remove`, so that its work can be fetched if the machine
 
 import os
 from collections.abc import Callable, Mapping
-from types import MappingProxyType
 
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
@@ -30,7 +29,7 @@ class Link(Record):
     """Those that the user has sent. A server that names any other must neither get it nor land on it."""
     declined_secrets: Secrets | None = None
     """Those that the user chose not to send. They are not offered again unasked. None before the first offer."""
-    commits: Mapping[str, str] = MappingProxyType({})
+    commits: Mapping[str, str] = frozendict()
     """Where each branch was when it was last sent. Git forgets that once the branch is deleted."""
     ssh_target: str = ""
     """The machine's ssh destination, by which it is recognised under another name."""

@@ -1,6 +1,5 @@
 """Validates data from another machine's daemon, and removes the parts that are unsafe for this dashboard to use."""
 
-from types import MappingProxyType
 from typing import Any
 
 from msgspec.structs import astuple
@@ -24,17 +23,17 @@ def restrict_remote_fleet(before: Fleet, fleet: Fleet) -> Fleet:
 
     Sessions' tmux panes and attach commands are dropped, because they would be opened or run on this machine.
     """
-    if any(len(part) > ENTRIES_LIMIT for part in astuple(fleet) if isinstance(part, MappingProxyType | tuple)):
+    if any(len(part) > ENTRIES_LIMIT for part in astuple(fleet) if isinstance(part, frozendict | tuple)):
         raise ValueError(f"it lists more than {ENTRIES_LIMIT} entries")
     if fleet.sessions is not before.sessions:
         sessions = {key: _drop_local_parts(session) for key, session in fleet.sessions.items()}
-        fleet = fleet.replace(sessions=MappingProxyType(sessions))
+        fleet = fleet.replace(sessions=frozendict(sessions))
     resting = {}
     for key, row in fleet.rows.items():
         safe_session = _drop_local_parts(row.last_session) if row.last_session else None
         if safe_session != row.last_session:
             resting[key] = row.replace(last_session=safe_session)
-    return fleet.replace(rows=MappingProxyType({**fleet.rows, **resting})) if resting else fleet
+    return fleet.replace(rows=frozendict({**fleet.rows, **resting})) if resting else fleet
 
 
 def _drop_local_parts(session: Session) -> Session:

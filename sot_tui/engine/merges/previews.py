@@ -5,7 +5,6 @@ from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from itertools import product
-from types import MappingProxyType
 
 from sot_tui.base.errors import SotError
 from sot_tui.base.records import Record
@@ -56,7 +55,7 @@ def preview_merges(
     agents: Sequence[AgentToMerge],
     occupants: Sequence[AgentOrShellInFolder],
     request: PreviewMerges,
-    task_titles: Mapping[str, str] | None = MappingProxyType({}),
+    task_titles: Mapping[str, str] | None = frozendict(),
 ) -> list[MergePreview]:
     """Plan each agent's merge, and return the previews in merge order.
 

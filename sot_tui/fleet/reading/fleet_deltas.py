@@ -7,7 +7,6 @@ from the last fleet that it received, at first from an empty one. `apply_fleet_d
 A pushed delta has only the changed fields of a record, under the key `patch`.
 """
 
-import types
 from collections.abc import Mapping
 from typing import Any
 
@@ -118,4 +117,4 @@ def _apply_mapping_delta(mapping_type: Any, before: Mapping[str, Any], delta: An
         if result.keys() != set(order) or len(result) != len(order):
             raise json_values.JsonDecodingError("its order names other keys than it has")
         result = {key: result[key] for key in order}
-    return types.MappingProxyType(result)
+    return frozendict(result)

@@ -7,7 +7,6 @@ while reading it. The engine reads the lock and the inboxes with the same functi
 import os
 from collections.abc import Iterator, Mapping
 from contextlib import closing, contextmanager, suppress
-from types import MappingProxyType
 from typing import Any
 
 from msgspec.structs import asdict
@@ -124,15 +123,13 @@ def scan_fleet(
         return fleet
     mail = _read_mail_of_all_addresses(home, environ, fleet)
     lock = _inspect_registry_lock_twice_if_stuck(home)
-    return fleet.replace(mail=MappingProxyType(mail), lock=lock, snoozes=snoozes.read_snoozes(home, environ).by_handle)
+    return fleet.replace(mail=frozendict(mail), lock=lock, snoozes=snoozes.read_snoozes(home, environ).by_handle)
 
 
 def _with_pull_requests_and_held_mail(home: CommHome, environ: Mapping[str, str], fleet: Fleet) -> Fleet:
     pull_requests = PullRequestCache(home, environ).read().get_pull_request_status_by_folder()
     notice_failures = mail_notice_failures.read_mail_notice_failures(home, environ)
-    return fleet.replace(
-        pull_requests=MappingProxyType(pull_requests), mail_notice_failures=MappingProxyType(notice_failures)
-    )
+    return fleet.replace(pull_requests=frozendict(pull_requests), mail_notice_failures=frozendict(notice_failures))
 
 
 def _read_mail_of_all_addresses(home: CommHome, environ: Mapping[str, str], fleet: Fleet) -> dict[str, InboxSummary]:
@@ -271,7 +268,7 @@ def add_external_agents_to_startup_snapshot(
     except SotError, OSError:
         return None
     matched = session_matching.match_sessions_to_agents(fleet, sessions, links, home.clock.now())
-    return fleet.replace(sessions=MappingProxyType(matched), session_links=MappingProxyType(links))
+    return fleet.replace(sessions=frozendict(matched), session_links=frozendict(links))
 
 
 def fetch_terminals_from_daemon(

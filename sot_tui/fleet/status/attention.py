@@ -5,7 +5,6 @@ No I/O: the current time is an argument.
 
 from collections.abc import Mapping
 from enum import Enum
-from types import MappingProxyType
 
 from sot_tui.base.clock import parse_timestamp
 from sot_tui.base.records import Record
@@ -228,4 +227,4 @@ def compute_dashboard_header_counts(fleet: Fleet, now: float) -> DashboardHeader
         if status.state is State.WORKING and status.is_doubted:
             doubted += 1
     mail = fleet.get_mail(fleet.operator).unseen_count
-    return DashboardHeaderCounts(len(collect_attention_items(fleet, now)), MappingProxyType(by_state), mail, doubted)
+    return DashboardHeaderCounts(len(collect_attention_items(fleet, now)), frozendict(by_state), mail, doubted)

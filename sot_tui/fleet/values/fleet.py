@@ -1,7 +1,6 @@
 """Defines `Fleet`: an immutable snapshot of the agent registry, inboxes, terminals and sessions."""
 
 from collections.abc import Iterable, Mapping
-from types import MappingProxyType
 
 from sot_tui.agents.sessions.handle_links import HandleSessionLink
 from sot_tui.agents.sessions.session import Session
@@ -55,15 +54,15 @@ class Fleet(Record):
     operator: str = ""
     """The user's own handle; empty if they have none."""
     revision: int = 0
-    registry_entries: Mapping[str, RegistryEntry] = MappingProxyType({})
+    registry_entries: Mapping[str, RegistryEntry] = frozendict()
     """The entries from the last successful registry read, sorted by handle."""
-    mail: Mapping[str, InboxSummary] = MappingProxyType({})
+    mail: Mapping[str, InboxSummary] = frozendict()
     registry: RegistryReadResult = RegistryReadResult()
     lock: RegistryLockState = RegistryLockState()
     service_failures: tuple[ServiceFailure, ...] = ()
     live_secs: float = LIVE_SECS
     doubt_secs: float = DOUBT_SECS
-    snoozes: Mapping[str, AgentStateWhenSnoozed] = MappingProxyType({})
+    snoozes: Mapping[str, AgentStateWhenSnoozed] = frozendict()
     """The snoozes, by handle. Each applies only while the agent's state and mail are unchanged."""
     role: EngineRole = EngineRole.HOST
     read_only_reason: str = ""
@@ -71,73 +70,73 @@ class Fleet(Record):
     waiting_for: str = ""
     """Set by a window while its engine does not answer, so all else may be old. It says what the window waits for."""
     event_count: int = 0
-    rows: Mapping[str, RowSnapshot] = MappingProxyType({})
+    rows: Mapping[str, RowSnapshot] = frozendict()
     """The local daemon's terminals by id, sorted by slug. The protocol calls a terminal a row."""
-    mail_notice_failures: Mapping[str, MailNoticeFailure] = MappingProxyType({})
+    mail_notice_failures: Mapping[str, MailNoticeFailure] = frozendict()
     """Why an agent has not been told of its unread mail, by handle."""
-    stalled_mail: Mapping[str, MailNoticeFailure] = MappingProxyType({})
+    stalled_mail: Mapping[str, MailNoticeFailure] = frozendict()
     """Why an idle agent will not get its unread mail unless the user acts, by handle."""
-    sessions: Mapping[str, Session] = MappingProxyType({})
+    sessions: Mapping[str, Session] = frozendict()
     """The sessions discovered on this machine, by the id of the agent that each belongs to."""
-    session_links: Mapping[str, HandleSessionLink] = MappingProxyType({})
+    session_links: Mapping[str, HandleSessionLink] = frozendict()
     """The session and process linked to each handle."""
-    requests: Mapping[str, PendingAgentRequest] = MappingProxyType({})
+    requests: Mapping[str, PendingAgentRequest] = frozendict()
     """Pending requests by id, oldest first."""
     is_away: bool = False
     """Away mode is on, so hooks that hide their dialog wait for an answer from the dashboard."""
     last_lock_removal: RegistryLockRemoval | None = None
     """Who cleared the last dead lock that this engine saw."""
-    queues: Mapping[str, PromptQueue] = MappingProxyType({})
+    queues: Mapping[str, PromptQueue] = frozendict()
     """The non-empty prompt queues, by `AgentView.queue_key`."""
-    merges: Mapping[str, MergeQueueEntry] = MappingProxyType({})
+    merges: Mapping[str, MergeQueueEntry] = frozendict()
     """The waiting, running and recently finished merges by id, in queue order."""
-    git: Mapping[str, GitStatus] = MappingProxyType({})
+    git: Mapping[str, GitStatus] = frozendict()
     """The git status of the folders of this machine's agents. Empty while no dashboard is open."""
-    pull_requests: Mapping[str, PullRequestStatus] = MappingProxyType({})
+    pull_requests: Mapping[str, PullRequestStatus] = frozendict()
     """The pull requests of this machine's agents, by the agent's folder."""
     user_home: str = ""
     """The user's home folder on this machine, which `~` stands for; empty if unknown."""
     address_host: str = ""
     """The host name that ends this machine's generated addresses. Unlike `host`, it ignores `SOT_SELF_HOST`."""
-    planned_tasks: Mapping[str, PlannedTask] = MappingProxyType({})
+    planned_tasks: Mapping[str, PlannedTask] = frozendict()
     """The tasks that wait to start, by id."""
-    checks: Mapping[str, WorkCheck] = MappingProxyType({})
+    checks: Mapping[str, WorkCheck] = frozendict()
     """The checks by `AgentView.id`. One may be from an earlier turn, so read it with `get_current_check`."""
-    hand_overs: Mapping[str, str] = MappingProxyType({})
+    hand_overs: Mapping[str, str] = frozendict()
     """The successor's key for each terminal whose agent is being replaced."""
-    reviews: Mapping[str, AgentReview] = MappingProxyType({})
+    reviews: Mapping[str, AgentReview] = frozendict()
     """The reviews that were requested from agents, by work folder."""
     absence: Absence = Absence()
-    merged_tasks: Mapping[str, MergedTask] = MappingProxyType({})
+    merged_tasks: Mapping[str, MergedTask] = frozendict()
     """The tasks that were merged and removed, by the id that their agent had."""
     allowed_request_ids: tuple[str, ...] = ()
     """The ids of the requests that the user has allowed, and whose agents wait for a place."""
-    started_tasks: Mapping[str, StartedTask] = MappingProxyType({})
+    started_tasks: Mapping[str, StartedTask] = frozendict()
     """The planned tasks that have an agent, by that agent's id."""
-    decisions: Mapping[str, Decision] = MappingProxyType({})
+    decisions: Mapping[str, Decision] = frozendict()
     """What the user has accepted or rejected, by `AgentView.task_id`."""
     shell_landings: tuple[str, ...] = ()
     """The work folders that `sot-tui merge` is landing now. They are not in the merge queue."""
-    turns: Mapping[str, AgentTurn] = MappingProxyType({})
+    turns: Mapping[str, AgentTurn] = frozendict()
     """The agents' last turns as the engine has recorded them, by `AgentView.id`. Read one with `get_turn`."""
     last_turn_number: int = 0
     reviewed_stops: tuple[str, ...] | None = None
     """The temporary stops for which the engine has decided whether to queue a "continue". None if nothing decides."""
-    format_warnings: Mapping[str, FormatWarning] = MappingProxyType({})
+    format_warnings: Mapping[str, FormatWarning] = frozendict()
     """By `AgentView.id`."""
-    missing_folders: Mapping[str, MissingFolder] = MappingProxyType({})
+    missing_folders: Mapping[str, MissingFolder] = frozendict()
     """The recorded tasks whose worktrees are gone, by `AgentView.work_folder`."""
     hidden_rows: tuple[str, ...] = ()
     """The ids of stored terminals that are not loaded, as under another host name. Nothing about them is forgotten."""
-    offers: Mapping[str, Offer] = MappingProxyType({})
+    offers: Mapping[str, Offer] = frozendict()
     """On a server, the landings that wait for their projects' own machines, by the copy's main folder."""
-    proposals: Mapping[str, Proposal] = MappingProxyType({})
+    proposals: Mapping[str, Proposal] = frozendict()
     """The lists that agents have proposed and that wait for the user, by address. Read one with `find_proposal`."""
     idle_exchanges: tuple[tuple[str, ...], ...] | None = None
     """The sorted pairs of addresses that have long written to each other without any work. None if nothing counts."""
-    sent_prompts: Mapping[str, SentPrompt] = MappingProxyType({})
+    sent_prompts: Mapping[str, SentPrompt] = frozendict()
     """By `AgentView.queue_key`."""
-    proposed_reviews: Mapping[str, Proposal] = MappingProxyType({})
+    proposed_reviews: Mapping[str, Proposal] = frozendict()
     """The reviews that agents have asked for, by address, until each agent has been told the outcome."""
 
     @property

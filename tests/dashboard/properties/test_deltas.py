@@ -2,7 +2,6 @@
 
 import json
 from collections.abc import Mapping
-from types import MappingProxyType
 from typing import Any
 
 import pytest
@@ -128,7 +127,7 @@ REGISTRY = st.builds(
 
 
 def mapping(of: st.SearchStrategy[Any]) -> st.SearchStrategy[Mapping[str, Any]]:
-    return st.dictionaries(TEXT, of, max_size=4).map(MappingProxyType)
+    return st.dictionaries(TEXT, of, max_size=4).map(frozendict)
 
 
 WHEN = st.builds(StartCondition, TEXT, NUMBER, TEXT, TEXT)
@@ -267,7 +266,7 @@ def test_fleet_survives_a_round_trip_unchanged_and_in_the_same_order(first: Flee
 @given_few_or_many(FLEET, FLEET, few=10, many=300)
 def test_fleet_survives_a_field_by_field_transfer_unchanged(first: Fleet, second: Fleet) -> None:
     first = first.replace(
-        registry_entries=MappingProxyType(
+        registry_entries=frozendict(
             {**{key: RegistryEntry(key) for key in second.registry_entries}, **first.registry_entries}
         )
     )
@@ -280,8 +279,8 @@ def test_fleet_survives_a_field_by_field_transfer_unchanged(first: Fleet, second
 @given_few_or_many(FLEET, few=10, many=300)
 def test_only_the_changed_handle_is_transferred(fleet: Fleet) -> None:
     agents = dict(fleet.registry_entries) | {"one": RegistryEntry("one", summary="a")}
-    was = fleet.replace(registry_entries=MappingProxyType(agents))
-    newer = was.replace(registry_entries=MappingProxyType(agents | {"one": RegistryEntry("one", summary="b")}))
+    was = fleet.replace(registry_entries=frozendict(agents))
+    newer = was.replace(registry_entries=frozendict(agents | {"one": RegistryEntry("one", summary="b")}))
     said = fleet_deltas.compute_fleet_delta(was, newer)
     assert list(said) == ["agents"]
     assert list(said["agents"]) == ["put"]

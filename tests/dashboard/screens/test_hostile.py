@@ -4,7 +4,6 @@ import ast
 import asyncio
 import unicodedata
 from pathlib import Path
-from types import MappingProxyType
 
 import pytest
 from rich.cells import cell_len
@@ -85,7 +84,7 @@ def hostile_fleet() -> Fleet:
         entries[f"{at:02d}-plain"] = entry(at=8, state="working", summary=text, floor=text)
     entries["operator-box"] = entry(at=None)
     mail = {handle: InboxSummary(MailCountStatus.FAULT, error=HOSTILE[3]) for handle in entries}
-    return fleet(registry_entries=agents(entries), mail=MappingProxyType(mail))
+    return fleet(registry_entries=agents(entries), mail=frozendict(mail))
 
 
 def painted(pilot: Pilot[None]) -> list[str]:

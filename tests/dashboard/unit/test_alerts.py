@@ -1,7 +1,6 @@
 """Which needs are new, and what a terminal and a toast say of them."""
 
 from dataclasses import replace
-from types import MappingProxyType
 from typing import cast
 
 import pytest
@@ -24,7 +23,7 @@ from tests.support.screens.scenes import Scene
 def of(**states: str) -> Fleet:
     """Return a fleet of these states, its mail counted."""
     there = agents({name: entry(state=state, summary=f"{name} says") for name, state in states.items()})
-    return fleet(registry_entries=there, mail=MappingProxyType(dict.fromkeys(there, unread_summary(0))), operator="")
+    return fleet(registry_entries=there, mail=frozendict(dict.fromkeys(there, unread_summary(0))), operator="")
 
 
 def names(found) -> list[str]:
@@ -50,7 +49,7 @@ def test_existing_needs_are_not_new_after_the_registry_was_briefly_unreadable() 
     whole = of(a="blocked")
     needs.update(whole, NOW)
     state = whole.registry.replace(status=RegistryReadStatus.UNREADABLE)
-    assert needs.update(whole.replace(registry=state, registry_entries=MappingProxyType({})), NOW) == []
+    assert needs.update(whole.replace(registry=state, registry_entries=frozendict()), NOW) == []
     assert needs.update(whole, NOW) == []
 
 
@@ -58,7 +57,7 @@ def test_first_need_is_new_and_reported_once_if_there_was_no_registry_at_first()
     needs = TurnTracker(Fleet(), NOW, (), {Turn.NEEDS})
     there = of(a="blocked")
     absent = there.registry.replace(status=RegistryReadStatus.UNREADABLE, missing=True)
-    none = there.replace(registry=absent, registry_entries=MappingProxyType({}), mail=MappingProxyType({}))
+    none = there.replace(registry=absent, registry_entries=frozendict(), mail=frozendict())
     assert needs.update(none, NOW) == []
     assert names(needs.update(there, NOW)) == ["a"]
     assert needs.update(none, NOW) == []
@@ -68,7 +67,7 @@ def test_first_need_is_new_and_reported_once_if_there_was_no_registry_at_first()
 def test_scans_do_not_count_until_the_mail_has_been_counted() -> None:
     needs = TurnTracker(Fleet(), NOW, (), {Turn.NEEDS})
     whole = of(a="blocked")
-    assert needs.update(whole.replace(mail=MappingProxyType({})), NOW) == []
+    assert needs.update(whole.replace(mail=frozendict()), NOW) == []
     assert needs.update(whole, NOW) == []
 
 

@@ -4,7 +4,6 @@ import asyncio
 import os
 from collections.abc import Callable
 from dataclasses import replace
-from types import MappingProxyType
 from typing import Any, cast
 
 from sot_tui.base.clock import format_timestamp
@@ -114,9 +113,9 @@ def entry(host: str = "box", seen: float = 8, at: float | None = 8, **facts: obj
     return fields | facts
 
 
-def agents(entries: dict[str, dict[str, object]]) -> MappingProxyType[str, RegistryEntry]:
+def agents(entries: dict[str, dict[str, object]]) -> frozendict[str, RegistryEntry]:
     """Parse registry entries into `Agent`s, sorted by handle."""
-    return MappingProxyType({handle: parse_agent(handle, fields) for handle, fields in sorted(entries.items())})
+    return frozendict({handle: parse_agent(handle, fields) for handle, fields in sorted(entries.items())})
 
 
 def unread_summary(unread: int, oldest: float = 300) -> InboxSummary:
@@ -163,7 +162,7 @@ def fleet(**changes: object) -> Fleet:
         operator="operator-box",
         revision=1,
         registry_entries=agents(ENTRIES),
-        mail=MappingProxyType(
+        mail=frozendict(
             dict.fromkeys(ENTRIES, unread_summary(0))
             | {
                 "MyRepo-box": unread_summary(2),
@@ -211,7 +210,7 @@ RECENT_FOLDERS = ("/home/me/src/Docs", "/home/me/src/MyRepo", "/home/me/work/ana
 
 def fleet_with_rows(**changes: object) -> Fleet:
     """Return the standard dashboard data, plus the terminals in `ROWS`."""
-    return fleet(rows=MappingProxyType(ROWS), **changes)
+    return fleet(rows=frozendict(ROWS), **changes)
 
 
 def sample_messages() -> tuple[InboxMessage, ...]:

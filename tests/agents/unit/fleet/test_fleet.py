@@ -1,7 +1,5 @@
 """What state, does it need me, and why: the one answer, as tables."""
 
-from types import MappingProxyType
-
 import pytest
 
 from sot_tui.base.clock import format_timestamp
@@ -51,7 +49,7 @@ def fleet_of(entries: dict[str, object], mail: dict[str, int] | None = None, **c
         handle: InboxSummary(MailCountStatus.COUNTED, number, format_timestamp(NOW - 60) if number else "")
         for handle, number in (mail or {}).items()
     }
-    plain = Fleet(host="box", operator="me", registry_entries=MappingProxyType(agents), mail=MappingProxyType(counted))
+    plain = Fleet(host="box", operator="me", registry_entries=frozendict(agents), mail=frozendict(counted))
     return plain.replace(**changes)  # type: ignore[arg-type]  # a test names fields
 
 
@@ -288,7 +286,7 @@ def test_liveness_follows_the_configured_time_limit() -> None:
 
 def test_mail_that_could_not_be_counted_is_not_explained_as_zero() -> None:
     fleet = fleet_of({"a": IDLE}).replace(
-        mail=MappingProxyType({"a": InboxSummary(MailCountStatus.FAULT, error="Permission denied")})
+        mail=frozendict({"a": InboxSummary(MailCountStatus.FAULT, error="Permission denied")})
     )
     assert (
         dict(explain_agent_state(fleet, get_roster(fleet).find("a"), NOW))["mail"]
@@ -298,7 +296,7 @@ def test_mail_that_could_not_be_counted_is_not_explained_as_zero() -> None:
 
 def aside(fleet: Fleet, *handles: str) -> Fleet:
     return fleet.replace(
-        snoozes=MappingProxyType({name: capture_state_for_snooze(get_roster(fleet).find(name)) for name in handles})
+        snoozes=frozendict({name: capture_state_for_snooze(get_roster(fleet).find(name)) for name in handles})
     )
 
 
@@ -335,7 +333,7 @@ def test_snoozed_agent_needs_the_user_again_when_something_changes(
 def test_snoozed_mail_needs_the_user_again_if_it_is_newer_even_at_the_same_count() -> None:
     before = aside(fleet_of({"me": entry(at=None)}, {"me": 2}), "me")
     assert collect_attention_items(before, NOW) == ()
-    newer = MappingProxyType({"me": InboxSummary(MailCountStatus.COUNTED, 2, format_timestamp(NOW - 1))})
+    newer = frozendict({"me": InboxSummary(MailCountStatus.COUNTED, 2, format_timestamp(NOW - 1))})
     assert len(collect_attention_items(before.replace(mail=newer), NOW)) == 1
 
 
@@ -406,10 +404,10 @@ def test_title_contains_the_counts_of_the_header(fleet: Fleet, words: str) -> No
 
 def test_explanation_gives_the_run_state_of_a_terminal_on_this_machine() -> None:
     row = RowSnapshot("ws-a-1", "a", "a", "/a", "none", "ended_no_respawn", "a", end_reason="exit 3")
-    fleet = fleet_of({"a": entry(workspace_id="ws-a-1")}, rows=MappingProxyType({row.id: row}))
+    fleet = fleet_of({"a": entry(workspace_id="ws-a-1")}, rows=frozendict({row.id: row}))
     said = dict(explain_agent_state(fleet, get_roster(fleet).find("a"), NOW))
     assert said["row"] == "ws-a-1 · 'a' · shell"
-    elsewhere = fleet_of({"a": entry(workspace_id="ws-a-1", host="mac")}, rows=MappingProxyType({row.id: row}))
+    elsewhere = fleet_of({"a": entry(workspace_id="ws-a-1", host="mac")}, rows=frozendict({row.id: row}))
     assert dict(explain_agent_state(elsewhere, get_roster(elsewhere).find("a"), NOW))["row"] == "ws-a-1"
 
 
@@ -423,7 +421,7 @@ def test_terminal_is_classed_as_an_agent_a_shell_or_a_command(agent: str, kind: 
 
 def test_explanation_says_why_and_since_when_an_agent_was_not_woken_and_gives_its_root() -> None:
     fleet = fleet_of({"a": IDLE | {"root": "/src/a"}, "b": IDLE})
-    fleet = fleet.replace(mail_notice_failures=MappingProxyType({"a": MailNoticeFailure("it types", NOW - 120)}))
+    fleet = fleet.replace(mail_notice_failures=frozendict({"a": MailNoticeFailure("it types", NOW - 120)}))
     told = {reason.label: reason.text for reason in explain_agent_state(fleet, get_roster(fleet).find("a"), NOW)}
     assert (told["wake"], told["root"]) == ("not notified of its messages: it types, for 2m", "/src/a")
     told = {reason.label: reason.text for reason in explain_agent_state(fleet, get_roster(fleet).find("b"), NOW)}

@@ -1,7 +1,6 @@
 """Rows in the fleet, as tables: which of them have a line of their own, what it says, what stays with a dead one."""
 
 import json
-from types import MappingProxyType
 
 import pytest
 
@@ -35,8 +34,8 @@ def entry(seen: float = 8, host: str = "box", **said: object) -> dict[str, objec
 
 def fleet_of(*rows: RowSnapshot, **entries: dict[str, object]) -> Fleet:
     agents = {handle.replace("_", "-"): parse_agent(handle.replace("_", "-"), said) for handle, said in entries.items()}
-    seen = MappingProxyType({row.id: row for row in rows})
-    return Fleet(host="box", operator="me", registry_entries=MappingProxyType(agents), rows=seen)
+    seen = frozendict({row.id: row for row in rows})
+    return Fleet(host="box", operator="me", registry_entries=frozendict(agents), rows=seen)
 
 
 @pytest.mark.parametrize(
@@ -218,13 +217,13 @@ def test_json_gives_null_and_a_reason_instead_of_0_for_uncounted_mail() -> None:
         "anna": InboxSummary(MailCountStatus.COUNTED, 3),
     }
     fleet = fleet_of(anna=entry(state="idle"), me=entry())
-    told = as_json.serialize_fleet(fleet.replace(mail=MappingProxyType(mail)), NOW)
+    told = as_json.serialize_fleet(fleet.replace(mail=frozendict(mail)), NOW)
     by_handle = {one["handle"]: one["mail"] for one in told["agents"]}
     assert told["counts"]["mail"] is None
     shown = {name: (one["counted"], one["unread"], one["words"]) for name, one in by_handle.items()}
     assert shown == {"me": (False, None, "no such disk"), "anna": (True, 3, None)}
     mail["me"] = InboxSummary(MailCountStatus.COUNTED, 2)
-    assert as_json.serialize_fleet(fleet.replace(mail=MappingProxyType(mail)), NOW)["counts"]["mail"] == 2
+    assert as_json.serialize_fleet(fleet.replace(mail=frozendict(mail)), NOW)["counts"]["mail"] == 2
 
 
 def test_json_gives_no_age_for_a_free_registry_lock() -> None:
@@ -236,7 +235,7 @@ def test_json_gives_no_age_for_a_free_registry_lock() -> None:
 
 NEW = RowSnapshot("ws-web-2", "web", "Web", "/src/web", "claude", "ready", "web-box", is_agent=True, started_at=NOW - 1)
 REGISTERED = {"host": "box", "workspace_id": NEW.id, "status": "spawning", "joined": format_timestamp(NOW - 1)}
-UNREAD = MappingProxyType({"web-box": InboxSummary(count_status=MailCountStatus.COUNTED, unread=1)})
+UNREAD = frozendict({"web-box": InboxSummary(count_status=MailCountStatus.COUNTED, unread=1)})
 
 
 @pytest.mark.parametrize(

@@ -1,7 +1,6 @@
 """What a newcomer asks of a screen: what its signs mean, what is aside, what is doubted, what was answered."""
 
 from pathlib import Path
-from types import MappingProxyType
 
 import pytest
 from textual.pilot import Pilot
@@ -78,7 +77,7 @@ async def test_search_shows_a_broadcast_in_many_inboxes_as_one_line(comm_home: P
 async def test_line_of_a_snoozed_agent_says_snoozed(width: int) -> None:
     shown = fleet()
     one = get_roster(shown).find("MyRepo-box")
-    aside = shown.replace(snoozes=MappingProxyType({"MyRepo-box": capture_state_for_snooze(one)}))
+    aside = shown.replace(snoozes=frozendict({"MyRepo-box": capture_state_for_snooze(one)}))
     app = SotApp(FakeClient(aside))
     async with app.run_test(size=(width, 40)) as pilot:
         await pilot.pause()
@@ -108,9 +107,7 @@ async def test_line_says_that_a_working_agent_has_been_silent() -> None:
 @pytest.mark.slow
 async def test_first_need_is_selected_if_the_first_sessions_appear_after_the_user() -> None:
     alone = {"operator-box": ENTRIES["operator-box"]}
-    client = FakeClient(
-        fleet(registry_entries=agents(alone), mail=MappingProxyType({"operator-box": unread_summary(0)}))
-    )
+    client = FakeClient(fleet(registry_entries=agents(alone), mail=frozendict({"operator-box": unread_summary(0)})))
     app = SotApp(client)
     async with app.run_test(size=SIZE) as pilot:
         await pilot.pause()

@@ -2,7 +2,6 @@
 
 import os
 from pathlib import Path
-from types import MappingProxyType
 
 import pytest
 
@@ -38,7 +37,7 @@ HELD = RegistryLockState(
 FREE = RegistryLockState(RegistryLockPhase.FREE)
 VIEWS = EngineRoleDecided(EngineRole.VIEWER, "pid 4 runs it")
 UNREAD = RegistryLoadFailed(missing=False, reason="it is empty")
-READ = RegistryLoaded(MappingProxyType({"a": RegistryEntry("a")}), 1, 10.0)
+READ = RegistryLoaded(frozendict({"a": RegistryEntry("a")}), 1, 10.0)
 
 
 def lines(*events: FleetEvent) -> list[EventLogLineContent]:

@@ -1,7 +1,5 @@
 """The one function that makes the next fleet: what each event changes, and what it never does."""
 
-from types import MappingProxyType
-
 import pytest
 
 from sot_tui.engine.fleet_events import (
@@ -35,7 +33,7 @@ def folded(*events: FleetEvent, start: Fleet | None = None) -> Fleet:
 
 
 def read(*agents: RegistryEntry, at: float = 10.0) -> RegistryLoaded:
-    return RegistryLoaded(MappingProxyType({one.handle: one for one in agents}), 1, at)
+    return RegistryLoaded(frozendict({one.handle: one for one in agents}), 1, at)
 
 
 def test_agents_of_the_registry_are_sorted_by_handle() -> None:
