@@ -10,7 +10,7 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
-from msgspec import field
+import msgspec
 
 from sot_tui.agents import catalog
 from sot_tui.agents.definition import AgentDefinition
@@ -38,7 +38,7 @@ _RESERVED_NAMES = frozenset({catalog.SHELL.key, catalog.SHELL.name, "command"})
 class LoadedAgentDefinitions(Record):
     """All agent definitions, and the error for each rejected file, both by agent key."""
 
-    tables: Mapping[str, AgentDefinition] = field(default_factory=catalog.BUILT_IN.copy)
+    tables: Mapping[str, AgentDefinition] = msgspec.field(default_factory=catalog.BUILT_IN.copy)
     """The definitions, both built-in and custom."""
     errors: Mapping[str, str] = {}
 

@@ -26,8 +26,10 @@ from sot_tui.fleet.values.engine import ServiceFailure
 from sot_tui.fleet.values.fleet import Fleet
 from sot_tui.fleet.values.mail import InboxSummary, MailCountStatus
 from sot_tui.fleet.values.registry_lock import (
+    STUCK_LOCK_SECS,
     RegistryLockPhase,
     RegistryLockState,
+    update_lock_state_from_inspection,
 )
 from sot_tui.fleet.values.terminals import RowSnapshot
 lazy from sot_tui.client import client as wire
@@ -318,3 +320,14 @@ def _parse_legacy_terminal(payload: Any) -> RowSnapshot:
         phase=str(payload["phase"]),
         handle=str(payload["agent_name"]),
     )
+
+
+def _inspect_registry_lock_twice_if_stuck(home: CommHome) -> RegistryLockState:
+    """Inspect the registry lock. If it looks stuck, look again, in case it was held only for a brief write."""
+    state = update_lock_state_from_inspection(
+        RegistryLockState(), read_registry_lock_state(home), home.clock.monotonic()
+    )
+    if state.phase is RegistryLockPhase.FREE or state.age_s < STUCK_LOCK_SECS:
+        return state
+    home.clock.sleep(LOCK_RECHECK_SECS)
+    return update_lock_state_from_inspection(state, read_registry_lock_state(home), home.clock.monotonic())
