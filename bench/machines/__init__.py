@@ -98,7 +98,7 @@ def _echo_figures(pane: Pane, laptop: Laptop, server: Server) -> Iterator[Figure
     with subprocess.Popen([laptop.ssh, server.host, "cat"], stdin=pipe, stdout=pipe, bufsize=0) as cat:
         link = partial(_send_byte_and_wait, cat)
         target = f"p99 <= {_ROUND_TRIP_MS + 20} ms"
-        yield echo.replace(run_peer=link, peer="the link alone", target=target, rounds=_ROUNDS)
+        yield echo._replace(run_peer=link, peer="the link alone", target=target, rounds=_ROUNDS)
 
 
 def _send_byte_and_wait(cat: subprocess.Popen[bytes]) -> None:

@@ -51,7 +51,7 @@ def text(shown: ScreenCapture) -> list[str]:
 
 def capture_screen(rows: tuple[tuple[Cell, ...], ...], x: int, y: int) -> ScreenCapture:
     """Convert our emulator's rows and cursor to the comparable form, dropping links."""
-    split_rows = ([cell.replace(data=char, link="") for cell in row for char in cell.data] for row in rows)
+    split_rows = ([cell._replace(data=char, link="") for cell in row for char in cell.data] for row in rows)
     return ScreenCapture(tuple(map(_trim_blanks, split_rows)), (x, y))
 
 
@@ -63,7 +63,7 @@ def screen_text(output: bytes, columns: int, lines: int) -> str:
 
 
 def _trim_blanks(cells: list[Cell]) -> tuple[Cell, ...]:
-    while cells and cells[-1].replace(bg="default") == BLANK:
+    while cells and cells[-1]._replace(bg="default") == BLANK:
         cells.pop()
     return tuple(cells)
 

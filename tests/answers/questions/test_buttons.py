@@ -46,7 +46,7 @@ def test_permission_that_firebase_would_cut_has_no_yes_button_and_the_push_fits(
 
 
 def test_nearly_full_push_drops_the_third_button_and_counts_the_size_of_a_login():
-    with_login = ENVELOPE.replace(answer_topic=ENVELOPE.answer_topic.replace(token="t" * 32))
+    with_login = ENVELOPE.replace(answer_topic=ENVELOPE.answer_topic._replace(token="t" * 32))
     assert compose("a" * 900).labels == {1: "Yes", 5: "No"}
     assert 1 not in compose("a" * 900, envelope=with_login).labels
 

@@ -256,7 +256,7 @@ def test_phone_answers_stay_off_if_an_agent_asks_or_the_server_denies_access(mac
     target = settings.PushTarget(server.url, "")
     assert switch.read_phone_answer_settings(get_current_comm_home(), os.environ, target)
     assert not switch.read_phone_answer_settings(
-        get_current_comm_home(), os.environ, target.replace(url=f"{server.url}2")
+        get_current_comm_home(), os.environ, target._replace(url=f"{server.url}2")
     )
 
 

@@ -354,7 +354,7 @@ class Play:
             return f"the lock is taken by {record[:20]}"
         if self.holder is not None and self.random.random() < 0.5:
             self.end_holder()
-            self.world.lock = held.replace(dead=self.proves)
+            self.world.lock = held._replace(dead=self.proves)
             return "the holder dies"
         (self.folder / ".registry.lock").unlink()
         self.world.lock = None

@@ -77,10 +77,10 @@ def test_painted_recording_has_the_text_and_attributes_of_the_model(entry: dict[
         if not rows:
             continue
         known.update(rows)
-        wanted = [tuple(cell.replace(data=DRAWN_ELSE.get(cell.data, cell.data)) for cell in row) for row in rows]
+        wanted = [tuple(cell._replace(data=DRAWN_ELSE.get(cell.data, cell.data)) for cell in row) for row in rows]
         for y, (row, painted) in enumerate(zip(wanted, seen(rows, screen.columns), strict=True)):
             for x, (cell, found) in enumerate(zip(row, painted, strict=True)):
-                same = found.replace(data=cell.data) if not cell.data.strip() and not found.data.strip() else found
+                same = found._replace(data=cell.data) if not cell.data.strip() and not found.data.strip() else found
                 assert same == cell, (y, x)
 
 
@@ -113,7 +113,7 @@ def test_cells_are_drawn_with_any_style_that_they_have(parts: list[tuple[str, st
     terminal = TerminalEmulator(30, 4)
     terminal.feed("".join(look + text for look, text in parts).encode(), 0.0)
     rows = [
-        tuple(cell if cell.underline else cell.replace(underline_color="default") for cell in row)
+        tuple(cell if cell.underline else cell._replace(underline_color="default") for cell in row)
         for row in terminal.snapshot(0.0).rows
     ]
     assert list(seen(rows, 30)) == rows
@@ -163,7 +163,7 @@ def test_row_of_hostile_cells_keeps_its_stated_width(row: list[Cell], start: int
 def test_escape_in_a_cell_or_link_is_not_drawn():
     cell = FakeViewer(b"a").terminal.snapshot(0.0).rows[0][0]
     cells._cell_style.cache_clear()
-    (segment,) = cells.render_row([cell.replace(data="\x1b", link="https://a/\x1b\\")], 1, None)
+    (segment,) = cells.render_row([cell._replace(data="\x1b", link="https://a/\x1b\\")], 1, None)
     assert segment.text == "\ufffd"
     assert "\x1b" not in (segment.style.link or "")
     assert cells._underline_colour_code("default") == ""

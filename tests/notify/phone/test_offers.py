@@ -36,7 +36,7 @@ def test_consent_no_longer_counts_after_the_topic_changes(tmp_path):
     environ = {"XDG_STATE_HOME": str(tmp_path)}
     home.replace_file(switch.get_phone_answer_settings_path(environ), json.dumps(CONSENT._asdict()).encode())
     assert switch.read_phone_answer_settings(home, environ, TARGET) == CONSENT
-    assert switch.read_phone_answer_settings(home, environ, TARGET.replace(url="https://ntfy.invalid/new")) is None
+    assert switch.read_phone_answer_settings(home, environ, TARGET._replace(url="https://ntfy.invalid/new")) is None
 
 
 def test_accepted_tap_uses_up_every_button_for_that_request():

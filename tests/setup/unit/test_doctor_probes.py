@@ -186,7 +186,7 @@ def test_unusable_hooks_files_or_plugin_of_an_agent_are_each_reported(subject, m
     target = install_targets.InstallTarget(codex.TABLE, os.environ)
     os.mkdir(target.folder)
     plan = other_terminals.plan_setup(subject.home, os.environ)
-    change = plan.changes[0].replace(parts=(other_terminals.SetupComponent.HOOKS,))
+    change = plan.changes[0]._replace(parts=(other_terminals.SetupComponent.HOOKS,))
     other_terminals.apply_setup_plan(subject.home, os.environ, plan.replace(changes=(change,), scripts=""))
     report = check()
     assert [text for text in ("missing or out of date", "plugin does not run") if text not in report] == []

@@ -11,7 +11,7 @@ import pytest
 from sot_tui.base import program
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError, UnreadableError
-from sot_tui.cli import VERBS
+from sot_tui.cli.dispatch import VERBS
 from sot_tui.comm.home import CommHome
 from sot_tui.hooks.subagent import SESSION_VERBS
 from sot_tui.setup import other_sotd, scripts, services

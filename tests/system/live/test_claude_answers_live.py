@@ -259,7 +259,7 @@ def test_edit_plan_and_tool_digits_do_what_they_do_in_the_dialog(start_claude, p
     assert claude.compare(overwrite, ONCE, accepts, STOPPED)["text"].endswith("\n keep\n-price\n-tax")
     claude.compare(mcp_tool, ONCE, Result(ran=True, rules=("mcp__shop__makeN",)), STOPPED)
     first = accepts if place == "unseen" else Result(ran=True, mode=AUTO)
-    assert claude.compare(plan, first, ONCE, STOPPED.replace(mode=PLAN))["text"].endswith("\n# Tax\n\n- add")
+    assert claude.compare(plan, first, ONCE, STOPPED._replace(mode=PLAN))["text"].endswith("\n# Tax\n\n- add")
 
 
 def test_no_digit_that_is_no_in_an_unseen_dialog_is_yes_here(start_claude):

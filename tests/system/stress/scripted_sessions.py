@@ -114,7 +114,7 @@ class ScriptedSessions:
             if "began" in event:
                 runs.append(AgentRun(event["began"], "", []))
             elif "got" in event:
-                runs[-1] = runs[-1].replace(typed=runs[-1].typed + event["got"])
+                runs[-1] = runs[-1]._replace(typed=runs[-1].typed + event["got"])
             elif "polled" in event:
                 runs[-1].polled.append(event["polled"])
         return runs

@@ -37,7 +37,7 @@ def _ours(program: bytes) -> ScreenCapture:
 
 def _without_c1(shown: ScreenCapture) -> ScreenCapture:
     """Leave out C1 controls: tmux keeps them in the cell before, ours lets none through to another terminal."""
-    return shown.replace(
+    return shown._replace(
         rows=tuple(tuple(cell for cell in row if not "\x7f" <= cell.data <= "\x9f") for row in shown.rows)
     )
 

@@ -7,7 +7,7 @@ import pytest
 
 import sot_tui
 from sot_tui.base.errors import UnreadableError
-from sot_tui.cli import VERBS, subcommand_module_name
+from sot_tui.cli.dispatch import VERBS, subcommand_module_name
 from sot_tui.comm.facts import StatusSubcommand
 from sot_tui.comm.home import CommHome
 from sot_tui.comm.report_line import find_report

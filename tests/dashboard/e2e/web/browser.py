@@ -213,7 +213,7 @@ async def tunnel(address: str) -> AsyncIterator[str]:
 
     listener = await asyncio.start_server(forward, "127.0.0.1", 0)
     try:
-        yield target.replace(netloc=f"localhost:{listener.sockets[0].getsockname()[1]}").geturl()
+        yield target._replace(netloc=f"localhost:{listener.sockets[0].getsockname()[1]}").geturl()
     finally:
         listener.close()
         for connection in connections:

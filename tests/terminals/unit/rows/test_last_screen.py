@@ -33,8 +33,8 @@ def test_screen_without_a_file_is_absent(tmp_path: Path) -> None:
 
 def test_unrealistically_large_screen_is_not_saved() -> None:
     screen = drawn(b"", 1000, 50)
-    row = (screen.rows[0][0].replace(data="e" + "\u0301" * 8),) * screen.columns
-    assert last_screen.serialize_screen(screen.replace(rows=(row,) * screen.lines)) == ""
+    row = (screen.rows[0][0]._replace(data="e" + "\u0301" * 8),) * screen.columns
+    assert last_screen.serialize_screen(screen._replace(rows=(row,) * screen.lines)) == ""
 
 
 @pytest.mark.parametrize(

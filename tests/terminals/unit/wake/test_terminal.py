@@ -188,7 +188,7 @@ def test_screen_is_the_same_wherever_the_reads_are_split(program: str) -> None:
         terminal.feed(bytes([byte]), now=0.0)
         terminal.snapshot(now=0.0)
     whole = shown(program)
-    assert terminal.snapshot(now=0.0).replace(revision=0) == whole.replace(revision=0)
+    assert terminal.snapshot(now=0.0)._replace(revision=0) == whole.replace(revision=0)
 
 
 LOOKS = {
@@ -232,7 +232,7 @@ def test_cell_has_the_selected_attributes(program: str, cell: Cell) -> None:
 
 def test_erased_cells_keep_only_the_background_of_the_current_style() -> None:
     screen = shown("\x1b[1;2;7;44mab\x1b[K")
-    assert screen.rows[0][5] == BLANK.replace(bg="blue")
+    assert screen.rows[0][5] == BLANK._replace(bg="blue")
 
 
 def test_only_the_cell_under_the_agents_own_cursor_is_reverse_in_a_dim_suggestion() -> None:
