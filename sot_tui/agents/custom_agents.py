@@ -15,7 +15,7 @@ import msgspec
 from sot_tui.agents import catalog
 from sot_tui.agents.definition import AgentDefinition
 from sot_tui.agents.report import STATES
-from sot_tui.base import config
+from sot_tui.base import toml_file
 from sot_tui.base.records import Record
 lazy from sot_tui.base.disk import Disk
 
@@ -57,11 +57,11 @@ def load_agent_definitions(disk: Disk, environ: Mapping[str, str]) -> LoadedAgen
     definitions = dict(catalog.BUILT_IN)
     files = catalog.SHIPPED_FILES | {name.removesuffix(".toml"): f"{folder}/{name}" for name in names}
     for key, path in files.items():
-        fields, read_error = config.read_toml(path, disk)
+        fields, read_error = toml_file.read_toml(path, disk)
         if fields is None:
             errors[key] = f"{path}: {read_error or 'it is a link that leads nowhere'}"
             continue
-        fields = config.normalize_key_spelling(fields, KEYS)
+        fields = toml_file.normalize_key_spelling(fields, KEYS)
         problem = _find_agent_file_error(disk, path, key, fields)
         if problem:
             errors[key] = problem
@@ -92,15 +92,15 @@ def _find_agent_file_error(disk: Disk, path: str, key: str, fields: dict[str, An
         return f"{path}: the name {key} is taken; rename the file"
     if not re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9._-]{0,23}", key):
         return f"{path}: an agent's name has up to 24 letters, digits, dots, dashes and underscores; rename the file"
-    unknown = config.format_unknown_key_warnings(
-        path, fields, KEYS, lambda name: config.format_line_number_of_toml_key(path, disk, name)
+    unknown = toml_file.format_unknown_key_warnings(
+        path, fields, KEYS, lambda name: toml_file.format_line_number_of_toml_key(path, disk, name)
     )
     if unknown:
         return unknown[0]
     for field, value in fields.items():
         error = _find_field_value_error(field, value) or _find_missing_part(field, value)
         if error:
-            return f"{path}: {field} {error}{config.format_line_number_of_toml_key(path, disk, field)}"
+            return f"{path}: {field} {error}{toml_file.format_line_number_of_toml_key(path, disk, field)}"
     return ""
 
 
@@ -121,7 +121,7 @@ def _find_field_value_error(field: str, value: Any) -> str:
     if field in _PATTERNS:
         errors = (_find_regex_error(field, state, pattern) for state, pattern in value.items())
         return next(filter(None, errors), "")
-    return next((f"cannot set {config.quote_and_truncate(name)}" for name in value if not name.isidentifier()), "")
+    return next((f"cannot set {toml_file.quote_and_truncate(name)}" for name in value if not name.isidentifier()), "")
 
 
 def _find_missing_part(field: str, value: Any) -> str:
@@ -141,7 +141,7 @@ def _find_regex_error(field: str, state: str, pattern: str) -> str:
     known = _PATTERNS[field]
     if state not in known:
         noun = "state" if known is STATES else "key"
-        return f"names the {noun} {config.quote_and_truncate(state)}; the {noun}s are {', '.join(known)}"
+        return f"names the {noun} {toml_file.quote_and_truncate(state)}; the {noun}s are {', '.join(known)}"
     try:
         re.compile(pattern)
     except (re.error, ValueError, OverflowError, RecursionError) as error:

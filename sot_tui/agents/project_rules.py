@@ -16,7 +16,7 @@ from sot_tui.agents.adapters.permissions import read_settings
 from sot_tui.agents.arguments import CliArgument
 from sot_tui.agents.definition import AgentDefinition, expand_home
 from sot_tui.agents.sessions.session import get_nested_value
-from sot_tui.base import config
+from sot_tui.base import toml_file
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.records import Record
 
@@ -304,7 +304,7 @@ def list_codex_overrides(agent: AgentInProject) -> list[dict[str, Any]]:
 
 def _parse_override(text: str) -> dict[str, Any]:
     try:
-        return config.parse_toml(text)
+        return toml_file.parse_toml(text)
     except ValueError:  # Codex then takes the value as a string
         key, _, value = text.partition("=")
         return {key: value}

@@ -12,16 +12,16 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from sot_tui.base import paths, user_input
-from sot_tui.base.config import (
+from sot_tui.base.disk import Disk
+from sot_tui.base.errors import RefusedError
+from sot_tui.base.records import Record
+from sot_tui.base.toml_file import (
     format_line_number_of_toml_key,
     format_unknown_key_warnings,
     normalize_key_spelling,
     quote_and_truncate,
     read_toml,
 )
-from sot_tui.base.disk import Disk
-from sot_tui.base.errors import RefusedError
-from sot_tui.base.records import Record
 
 PLAIN_NAME = re.compile(r"[a-z0-9][a-z0-9._-]{0,252}", re.ASCII)
 """The syntax of machine names and ssh targets (docs/reference/socket.md). No host name is longer."""

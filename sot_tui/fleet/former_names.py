@@ -11,7 +11,7 @@ from collections.abc import Iterator, Mapping
 from contextlib import suppress
 lazy from hashlib import sha256
 
-from sot_tui.base import config, jsonline, paths
+from sot_tui.base import jsonline, paths, toml_file
 from sot_tui.base.json_file import JsonFile, stored_as
 from sot_tui.base.program import shell_quote
 from sot_tui.comm import registry
@@ -119,7 +119,7 @@ def find_previous_host_names(home: CommHome, environ: Mapping[str, str], host: s
     for folder in _list_folder(home, paths.config_folder(environ)):
         if host and folder.startswith(prefix) and folder != paths.row_config_folder(environ, host):
             rows = (
-                config.read_toml(path, home.disk)[0] for path in _list_folder(home, folder) if path.endswith(".toml")
+                toml_file.read_toml(path, home.disk)[0] for path in _list_folder(home, folder) if path.endswith(".toml")
             )
             if any(
                 row and not _is_missing_path(home, paths.row_folder(environ, f"{row.get('workspace_id')}"))
@@ -137,7 +137,7 @@ def _find_previous_home_folders(home: CommHome, environ: Mapping[str, str], host
     current_home = home.disk.real_path(paths.home_folder(environ))
     snapshot = registry.read_registry(home)
     files = [path for path in _list_folder(home, paths.row_config_folder(environ, host)) if path.endswith(".toml")]
-    rows = {jsonline.get_str(config.read_toml(path, home.disk)[0] or {}, "project_root") for path in files}
+    rows = {jsonline.get_str(toml_file.read_toml(path, home.disk)[0] or {}, "project_root") for path in files}
     entries = (
         []
         if isinstance(snapshot, registry.RegistryReadFailed)

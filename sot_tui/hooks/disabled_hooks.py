@@ -10,7 +10,7 @@ from contextlib import suppress
 lazy from glob import glob
 
 from sot_tui.agents.sessions.session import get_nested_value
-from sot_tui.base import config, user_input
+from sot_tui.base import toml_file, user_input
 from sot_tui.base.errors import SotError
 from sot_tui.base.program import shell_quote
 from sot_tui.base.records import Record
@@ -67,7 +67,7 @@ def _find_keys_that_disable_hooks(home: CommHome, path: str, switches: tuple[tup
     contents: object = None
     with suppress(SotError):
         contents = (
-            config.read_toml(path, home.disk)[0]
+            toml_file.read_toml(path, home.disk)[0]
             if path.endswith(".toml")
             else settings.read_effective_settings(home, path)
         )

@@ -11,7 +11,7 @@ import os
 from collections.abc import Container, Iterator, Mapping
 from contextlib import suppress
 
-from sot_tui.base import config, paths, text_encoding
+from sot_tui.base import paths, text_encoding, toml_file
 from sot_tui.base.disk import read_first_bytes
 from sot_tui.base.jsonline import get_str
 from sot_tui.comm import names
@@ -118,7 +118,7 @@ def _iter_terminal_addresses_and_roots(home: CommHome, environ: Mapping[str, str
     folder = f"{paths.config_folder(environ)}/workspaces-{names.get_configured_host_name(environ, home.procs)}"
     for _, data in _read_files_with_suffix(home, folder, ".toml"):
         with suppress(ValueError):
-            row_config = config.parse_toml(text_encoding.decode_text(data))
+            row_config = toml_file.parse_toml(text_encoding.decode_text(data))
             root = os.path.realpath(get_str(row_config, "project_root") or "/")
             yield from ((get_str(row_config, key), root) for key in ("agent_name", "agent_handle"))
 

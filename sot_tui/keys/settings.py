@@ -10,7 +10,7 @@ from contextlib import suppress
 from itertools import combinations
 from typing import NamedTuple
 
-from sot_tui.base import config
+from sot_tui.base import config, toml_file
 from sot_tui.base.records import Record
 from sot_tui.keys import contexts, names, table
 from sot_tui.keys.contexts import KeyContext
@@ -128,9 +128,9 @@ def _normalize_setting_name(name: str) -> str:
 
 def _parse_key_binding_setting(path: tuple[str, ...], value: object, reserved: Mapping[str, str]) -> _KeyBindingSetting:
     *section, name = map(_normalize_setting_name, path)
-    quoted = config.quote_and_truncate(path[-1])
+    quoted = toml_file.quote_and_truncate(path[-1])
     if isinstance(value, dict) and not section:
-        similar = config.suggest_similar_name(f"in_{name}", list(map(get_section_name_for_key_context, KeyContext)))
+        similar = toml_file.suggest_similar_name(f"in_{name}", list(map(get_section_name_for_key_context, KeyContext)))
         raise _InvalidKeySettingError(f"[keys] has no table {quoted}{similar}")
     candidates = [
         action for action in table.TABLE if not section or [get_section_name_for_key_context(action.where)] == section
@@ -139,7 +139,7 @@ def _parse_key_binding_setting(path: tuple[str, ...], value: object, reserved: M
     if not actions and any(setting.name == name for setting in config.KEYS):
         raise _InvalidKeySettingError(f"{quoted} is not an action but a setting; move it above [keys]")
     if not actions:
-        similar = config.suggest_similar_name(name, [action.name for action in candidates])
+        similar = toml_file.suggest_similar_name(name, [action.name for action in candidates])
         location = f" in [keys.{section[0]}]" if section else ""
         raise _InvalidKeySettingError(f"there is no action {quoted}{location}{similar}")
     keys = _parse_keys(name, value)
@@ -172,7 +172,7 @@ def _parse_keys(name: str, value: object) -> tuple[str, ...]:
         try:
             keys.append(names.parse_key(str(item)))
         except names.UnknownKeyError as error:
-            raise _InvalidKeySettingError(f"{name!r}: {config.quote_and_truncate(str(item))} {error}") from error
+            raise _InvalidKeySettingError(f"{name!r}: {toml_file.quote_and_truncate(str(item))} {error}") from error
     return tuple(dict.fromkeys(keys))
 
 
@@ -253,6 +253,7 @@ def _format_settings_line_number(file: str, path: tuple[str, ...]) -> str:
     For an entry in an inline table, N is the line of the nearest enclosing table.
     """
     locations = (
-        config.format_line_number_of_toml_key(file, None, "keys", *path[:length]) for length in range(len(path), -1, -1)
+        toml_file.format_line_number_of_toml_key(file, None, "keys", *path[:length])
+        for length in range(len(path), -1, -1)
     )
     return next(filter(None, locations), "")

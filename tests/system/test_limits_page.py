@@ -7,7 +7,7 @@ from sot_tui.agents import arguments
 from sot_tui.agents.channels import blanks, file_edits, request_form
 from sot_tui.agents.prompts import attachments
 from sot_tui.agents.transcripts.reading import entries, logs
-from sot_tui.base import config, crash_log, jsonline, log_file, paths
+from sot_tui.base import config, crash_log, jsonline, log_file, paths, toml_file
 from sot_tui.cli.commands import send
 from sot_tui.cli.commands.recordings import screen
 from sot_tui.client import client as socket_client
@@ -137,7 +137,7 @@ LIMITS = {
     "Finished turns remembered as pushed": [claims.CAPACITY],
     "`on_…` commands": [on_change.MAX_CONCURRENT, on_change.MAX_WAITING],
     "Variable of an `on_…` command": [on_change.MAX_VALUE_CHARS],
-    "Settings file": [config.MAX_FILE_BYTES],
+    "Settings file": [toml_file.MAX_FILE_BYTES],
     "Duration in a setting": [config.MAX_SECS],
     "Address book (`registry.json`)": [registry.MAX_REGISTRY_BYTES, jsonline.MAX_DEPTH],
     "Nesting of a line in an inbox": [jsonline.MAX_DISPLAY_DEPTH],

@@ -9,7 +9,7 @@ from sot_tui.agents import arguments, codex
 from sot_tui.agents.adapters.permissions import read_codex_trust, read_settings
 from sot_tui.agents.sessions.linked_worktrees import find_repository
 from sot_tui.agents.sessions.session import get_nested_value
-from sot_tui.base import config
+from sot_tui.base import toml_file
 from sot_tui.base.errors import RefusedError
 
 _KEY = "developer_instructions"
@@ -71,6 +71,6 @@ def _read_first(paths: Iterable[str]) -> str:
 
 def _parse_override(assignment: str) -> str:
     try:
-        return str(config.parse_toml(assignment)[_KEY])
+        return str(toml_file.parse_toml(assignment)[_KEY])
     except ValueError, KeyError:  # Codex then takes the value as it stands
         return assignment.partition("=")[2]

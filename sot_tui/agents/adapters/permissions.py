@@ -9,7 +9,7 @@ from glob import glob
 
 from sot_tui.agents import arguments, claude, codex, gemini
 from sot_tui.agents.sessions.session import get_nested_text, get_nested_value
-from sot_tui.base import config, paths
+from sot_tui.base import paths, toml_file
 from sot_tui.base.disk import Disk
 from sot_tui.base.text import sanitize_line
 lazy from sot_tui.agents.definition import AgentDefinition
@@ -30,7 +30,7 @@ _CLAUDE_LOGIN_VARIABLE = re.compile(r"ANTHROPIC_(API_KEY|AUTH_TOKEN|PROFILE)|CLA
 def read_settings(path: str) -> object:
     """Return a file's contents: empty if it is missing, and None if it cannot be read."""
     if path.endswith(".toml"):
-        table, error = config.read_toml(path, Disk())
+        table, error = toml_file.read_toml(path, Disk())
         return None if error else table or {}
     try:
         return json.loads(Disk().read_with_size_limit(path, _MAX_BYTES))

@@ -12,7 +12,7 @@ from dataclasses import replace
 from typing import Any
 
 from sot_tui.agents import catalog
-from sot_tui.base import config, json_file, paths, text_encoding
+from sot_tui.base import json_file, paths, text_encoding, toml_file
 from sot_tui.comm import names
 from sot_tui.engine.terminals.row import Row
 from sot_tui.fleet.reading.stored_terminals import read_stored_terminal_ids
@@ -103,7 +103,7 @@ class TerminalRecordStore:
 
 def parse_terminal_record(text: str, slug: str) -> Row:
     """Parse an agent terminal's TOML file. Raises ValueError if it is invalid."""
-    data = config.parse_toml(text)
+    data = toml_file.parse_toml(text)
     own = data.get(_OWN_TABLE)
     if not isinstance(own, dict):
         own = {}
@@ -182,13 +182,13 @@ def extract_third_party_toml_tables(text: str) -> str:
 
     A table that has the same name as one of sot-tui's keys is left out.
     """
-    ours = config.parse_toml(format_terminal_record(Row(id="", slug="", label="", root="", created=0)))
+    ours = toml_file.parse_toml(format_terminal_record(Row(id="", slug="", label="", root="", created=0)))
     lines: list[str] = []
     is_other_table = False
     depth = 0
-    for line, bare in zip(text.split("\n"), config.strip_toml_strings_and_comments(text).split("\n"), strict=True):
+    for line, bare in zip(text.split("\n"), toml_file.strip_toml_strings_and_comments(text).split("\n"), strict=True):
         if not depth and bare.lstrip().startswith("["):  # inside brackets, "[" starts a nested array
-            is_other_table = config.parse_toml(f"{line}\n").keys().isdisjoint(ours)
+            is_other_table = toml_file.parse_toml(f"{line}\n").keys().isdisjoint(ours)
         depth += sum(bare.count(bracket) for bracket in "[{") - sum(bare.count(bracket) for bracket in "]}")
         if is_other_table:
             lines.append(line)

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 
 from sot_tui.agents import catalog
-from sot_tui.base import config, paths, text_encoding
+from sot_tui.base import paths, text_encoding, toml_file
 from sot_tui.base.jsonline import get_str
 from sot_tui.base.records import Record
 lazy from sot_tui.base.disk import Disk
@@ -54,7 +54,7 @@ def read_stored_agents(disk: Disk, environ: Mapping[str, str], host: str) -> dic
     agents = {}
     for path in files:
         with suppress(OSError, ValueError):
-            record = config.parse_toml(text_encoding.decode_text(disk.read_with_size_limit(path, _MAX_FILE_BYTES)))
+            record = toml_file.parse_toml(text_encoding.decode_text(disk.read_with_size_limit(path, _MAX_FILE_BYTES)))
             kind = get_str(record, "agent")
             own_table = record.get("tui")
             title = get_str(own_table, "title") if isinstance(own_table, dict) else ""

@@ -9,7 +9,7 @@ import re
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 
-from sot_tui.base import config, paths
+from sot_tui.base import paths, toml_file
 from sot_tui.base.disk import Disk
 from sot_tui.git import git
 from sot_tui.git.working_copy.disposable import OWN_BUILD_FOLDER
@@ -80,7 +80,7 @@ def _is_shared(top: str, crate: str, key: str, environ: Mapping[str, str]) -> bo
     """Return whether Cargo, when run in `crate`, would take a folder outside the checkout for a key of `[build]`."""
     files = list(_list_cargo_settings(crate, environ))
     for path in files:  # the list grows during the loop, as included files are found
-        settings, error = config.read_toml(path, Disk()) if os.path.exists(path) else (None, "")
+        settings, error = toml_file.read_toml(path, Disk()) if os.path.exists(path) else (None, "")
         if error:
             return True
         if not settings:

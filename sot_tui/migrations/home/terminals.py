@@ -9,7 +9,7 @@ from glob import escape, glob
 from typing import Any
 
 from sot_tui.agents import arguments, catalog
-from sot_tui.base import config, jsonline, paths, text_encoding
+from sot_tui.base import jsonline, paths, text_encoding, toml_file
 from sot_tui.base.disk import read_first_bytes
 from sot_tui.base.records import Record
 from sot_tui.base.text import short_hash
@@ -40,7 +40,7 @@ def read_terminals(files: BackedUpFiles, environ: Mapping[str, str]) -> list[Ter
     for path in sorted(glob(f"{escape(paths.config_folder(environ))}/workspaces-*/*.toml")):
         with suppress(*DAMAGE):
             text = text_encoding.decode_text(files.read(path) or b"")
-            fields = config.parse_toml(text)
+            fields = toml_file.parse_toml(text)
             if fields.get("tui", {}).get("format", 1) == 1 and is_file_safe_handle(fields["workspace_id"]):
                 terminals.append(TerminalFile(path, text, fields, fields["workspace_id"], fields["project_root"]))
     return terminals
@@ -69,7 +69,7 @@ def _turn_command_into_agent(files: BackedUpFiles, terminal: TerminalFile) -> No
     }
     # We wrote one key on each line, ahead of other programs' tables.
     text = "\n".join(lines.pop(line.partition(" = ")[0], line) for line in terminal.text.split("\n"))
-    converted = config.parse_toml(text)
+    converted = toml_file.parse_toml(text)
     if converted["agent"] == definition.key and converted["tui"]["program"] == command[0]:
         files.write(terminal.path, text.encode())
 

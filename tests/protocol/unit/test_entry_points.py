@@ -11,7 +11,7 @@ import pytest
 
 from sot_tui import sotd
 from sot_tui.agents import catalog
-from sot_tui.base import config, options, paths, processes
+from sot_tui.base import config, options, paths, processes, toml_file
 from sot_tui.cli import dispatch
 from sot_tui.client import bridge, daemon_lock, topology
 from sot_tui.engine.daemon import moving, restart
@@ -132,7 +132,7 @@ def test_keys_setting_that_is_not_a_table_is_reported_and_the_rest_applies():
 def test_error_that_quotes_bad_input_is_short_and_has_no_control_characters():
     assert "\x1b" not in options.parse_args(["--a\x1b[2J"], "Usage: x [--all]").error
     with pytest.raises(ValueError, match="declare") as error:
-        config.parse_toml(f"[{'x' * 5000}]\n" * 2)
+        toml_file.parse_toml(f"[{'x' * 5000}]\n" * 2)
     assert len(str(error.value)) < 500
 
 

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui.base import config
+from sot_tui.base import config, toml_file
 from sot_tui.base.errors import RefusedError
 from sot_tui.cli import dispatch
 from sot_tui.cli.commands.recordings import screen
@@ -77,7 +77,7 @@ def test_hosts_spelled_another_way_are_read_or_the_cause_is_named():
 
 
 def test_row_file_with_a_byte_order_mark_reads_the_same():
-    assert config.parse_toml((FILES / "row-bom.toml").read_text()) == config.parse_toml(
+    assert toml_file.parse_toml((FILES / "row-bom.toml").read_text()) == toml_file.parse_toml(
         (FILES / "row.toml").read_text()
     )
 

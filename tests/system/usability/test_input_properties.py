@@ -9,7 +9,7 @@ from tempfile import TemporaryDirectory
 import pytest
 from hypothesis import strategies as st
 
-from sot_tui.base import config, options, text_encoding, user_input
+from sot_tui.base import options, text_encoding, toml_file, user_input
 from sot_tui.cli.commands.recordings import screen
 from sot_tui.comm import facts, frames, inbox
 from sot_tui.wake import asciicast
@@ -61,7 +61,7 @@ def test_text_is_unchanged_in_any_unicode_encoding(text):
 @given_few_or_many(st.lists(st.sampled_from(["=", " ", "Yes", "#", '"', "'", "\n", ","])), few=30, many=3000)
 def test_toml_string_that_resembles_a_boolean_is_untouched(parts):
     text = "".join(parts)
-    assert config.parse_toml(f"a = {json.dumps(text)}\nb = No") == {"a": text, "b": False}
+    assert toml_file.parse_toml(f"a = {json.dumps(text)}\nb = No") == {"a": text, "b": False}
 
 
 @given_few_or_many(st.sets(st.text("aAbB", min_size=1, max_size=2)), few=20, many=1000)

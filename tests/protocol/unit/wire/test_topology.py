@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui.base.config import MAX_FILE_BYTES
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.toml_file import MAX_FILE_BYTES
 from sot_tui.client import topology
 from sot_tui.client.topology import MachineConfig, MachineTopology, NoRouteToMachine
 

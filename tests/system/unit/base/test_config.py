@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui.base import config, paths
+from sot_tui.base import config, paths, toml_file
 from sot_tui.base.config import KEYS, Config, SettingSource, SettingType
 from sot_tui.base.disk import Disk
 
@@ -134,12 +134,12 @@ def test_settings_path_that_is_not_a_file_gives_one_warning_and_does_not_block(k
 
 @pytest.mark.parametrize(("chars", "cut"), [(80, False), (81, True)])
 def test_key_name_that_is_too_long_to_quote_is_cut(chars: int, cut: bool) -> None:
-    assert config.quote_and_truncate("k" * chars) == f"'{'k' * 80}{'…' if cut else ''}'"
+    assert toml_file.quote_and_truncate("k" * chars) == f"'{'k' * 80}{'…' if cut else ''}'"
 
 
 @pytest.mark.parametrize(("odd", "told"), [(TOLD, []), (TOLD + 1, ["f: 1 more of its keys are not known"])])
 def test_last_of_many_unknown_keys_are_reported_together(odd: int, told: list[str]) -> None:
-    assert config.format_unknown_key_warnings("f", [f"k{number}" for number in range(odd)], ())[TOLD:] == told
+    assert toml_file.format_unknown_key_warnings("f", [f"k{number}" for number in range(odd)], ())[TOLD:] == told
 
 
 def test_every_key_has_a_default_of_its_type_and_one_sentence_of_help() -> None:
@@ -170,14 +170,14 @@ def test_empty_quiet_hours_are_off_without_a_warning() -> None:
         ".".join(["a"] * 3000) + " = 1",
         " \t.\t ".join(['"a b"'] * 3000) + " = 1",
         "[" + ".".join(["'a'", "b-c"] * 1500) + "]",
-        'x = """\n"""\n' + ".".join(["a"] * (config.MAX_KEY_PARTS + 1)) + " = 1",
+        'x = """\n"""\n' + ".".join(["a"] * (toml_file.MAX_KEY_PARTS + 1)) + " = 1",
     ],
     ids=["key", "quoted", "table", "after a text"],
 )
 def test_toml_key_with_thousands_of_parts_is_refused_before_parsing(text: str) -> None:
     """The reader's time grows with the square of the parts: a whole file of them would hold it for hours."""
     with pytest.raises(ValueError, match="more than 32 parts"):
-        config.parse_toml(text)
+        toml_file.parse_toml(text)
 
 
 @pytest.mark.parametrize(
@@ -185,12 +185,12 @@ def test_toml_key_with_thousands_of_parts_is_refused_before_parsing(text: str) -
     ['"%s"', "'%s'", '"""\n%s\n"""', "'''%s'''", '"\\"%s"', "1 # %s", '"""\\"""%s"""', "1 # '''\n# %s"],
 )
 def test_dots_in_a_toml_string_or_comment_are_not_counted_as_a_key(value: str) -> None:
-    assert "x" in config.parse_toml("x = " + value % ("a.b." * 200))
+    assert "x" in toml_file.parse_toml("x = " + value % ("a.b." * 200))
 
 
 def test_toml_nested_beyond_the_parsers_stack_is_refused_with_a_message() -> None:
     with pytest.raises(ValueError, match="nested too deeply"):
-        config.parse_toml("x = " + "[" * 5000)
+        toml_file.parse_toml("x = " + "[" * 5000)
 
 
 @pytest.mark.parametrize("seconds", [1, 86_400])
