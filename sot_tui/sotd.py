@@ -18,7 +18,7 @@ from sot_tui.comm.home import get_current_comm_home
 lazy from sot_tui.base.about import get_package_version
 lazy from sot_tui.cli import dispatch
 lazy from sot_tui.client import bridge
-lazy from sot_tui.client.client import PROTOCOL
+lazy from sot_tui.client.rpc import PROTOCOL
 lazy from sot_tui.engine.daemon import foreground, moving, restart
 lazy from sot_tui.setup import other_sotd
 lazy from sot_tui.setup.libraries import describe_library_conflict

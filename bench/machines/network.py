@@ -15,7 +15,7 @@ from bench.shared.fleets import COMMAND, SimulatedAgents
 from bench.shared.pane import DEADLINE_SECS
 from sot_tui.base import processes
 from sot_tui.base.disk import Disk
-from sot_tui.client import client
+from sot_tui.client import rpc
 from sot_tui.client.machines import stored
 
 AGENTS_PER_MACHINE = 20
@@ -51,10 +51,10 @@ class Server(SimulatedAgents):
         project = self.folder / "home" / label
         project.mkdir()
         endpoint = f"unix:{self.folder}/run/sot/sessions/sot.sock"
-        caller = client.ClientIdentity(self.host, "", "cli")
+        caller = rpc.ClientIdentity(self.host, "", "cli")
         fields = {"label": label, "root": str(project), "agent": "none", "command": command}
         request = {"command": "create_row", "fields": fields}
-        response = client.send_request(self.home.clock, endpoint, caller, "tui.do", request, DEADLINE_SECS)
+        response = rpc.send_request(self.home.clock, endpoint, caller, "tui.do", request, DEADLINE_SECS)
         assert getattr(response, "payload", {}).get("outcome", {}).get("good"), response
 
     def kill_processes(self) -> None:

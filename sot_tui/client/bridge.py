@@ -9,7 +9,7 @@ import os
 import select
 lazy from _socket import socket
 
-from sot_tui.client import client as wire
+from sot_tui.client import rpc
 lazy from sot_tui.comm.home import CommHome
 
 CONNECT_SECS = 5.0
@@ -24,8 +24,8 @@ def bridge_to_daemon_socket(home: CommHome, path: str, source: int = 0, target: 
 
     Return an error message, or "" after a clean close.
     """
-    connection = wire.connect_unix_socket(home.clock, path, home.clock.monotonic() + CONNECT_SECS)
-    if isinstance(connection, wire.NoResponse):
+    connection = rpc.connect_unix_socket(home.clock, path, home.clock.monotonic() + CONNECT_SECS)
+    if isinstance(connection, rpc.NoResponse):
         return connection.reason or f"{path}: nobody answers there"
     try:
         connection.setblocking(False)

@@ -9,7 +9,7 @@ from collections.abc import Mapping
 lazy from _socket import socket
 
 from sot_tui.base import paths, peers, processes
-lazy from sot_tui.client import client, daemon_lock
+lazy from sot_tui.client import daemon_lock, rpc
 lazy from sot_tui.comm.home import CommHome
 
 LINE_BYTES = 1 << 21
@@ -38,8 +38,8 @@ def find_engine_environ_for_process(pid: int, environ: Mapping[str, str]) -> Map
 def connect_to_engine(home: CommHome, environ: Mapping[str, str]) -> socket | None:
     """Connect to the engine's hook socket. Return None unless the listener is verified to be the engine."""
     path = paths.answer_socket_path(paths.tui_state_folder(environ))
-    connection = client.connect_unix_socket(home.clock, path, home.clock.monotonic() + CONNECT_SECS)
-    if isinstance(connection, client.NoResponse):
+    connection = rpc.connect_unix_socket(home.clock, path, home.clock.monotonic() + CONNECT_SECS)
+    if isinstance(connection, rpc.NoResponse):
         return None
     try:
         if daemon_lock.is_daemon_lock_held_by_process(home, environ, peers.get_peer_pid(connection)):

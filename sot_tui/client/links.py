@@ -13,7 +13,7 @@ from msgspec.structs import asdict
 
 from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
-from sot_tui.client import client as wire, endpoints, topology
+from sot_tui.client import endpoints, rpc, topology
 from sot_tui.client.endpoints import SshEndpoint
 from sot_tui.client.topology import MachineTopology, NoRouteToMachine
 
@@ -57,7 +57,7 @@ def parse_link_response(payload: object) -> MessageDeliveredOverLink | LinkDeliv
     """Parse a linked machine's response to a delivery request. Return None if it is neither a success nor a refusal."""
     if not isinstance(payload, dict):
         return None
-    answer = wire.DaemonResponse(payload)
+    answer = rpc.DaemonResponse(payload)
     if answer.error_message:
         return LinkDeliveryRefused(answer.error_code or "file_failed", answer.error_message[:MAX_MESSAGE_CHARS])
     return MessageDeliveredOverLink() if payload.get("ok") is True else None

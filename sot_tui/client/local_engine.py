@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.client import client, endpoints, waiting
+from sot_tui.client import endpoints, rpc, waiting
 from sot_tui.comm import names
 lazy from sot_tui.comm.home import CommHome
 
@@ -37,7 +37,7 @@ class LocalEngineClient:
         self._timeout = timeout
         self.endpoint = endpoints.find_running_engine(home, environ)
         host = names.get_configured_host_name(environ, home.procs)
-        self._identity = client.build_client_identity(environ, host, name="", comm_home=home.path)
+        self._identity = rpc.build_client_identity(environ, host, name="", comm_home=home.path)
 
     def send_request(self, op: str, **payload: object) -> Mapping[str, Any]:
         """Send a request and return the response's payload."""
@@ -47,8 +47,8 @@ class LocalEngineClient:
         if self._timeout is None:
             answer = waiting.send_and_wait(clock, self.endpoint, self._identity, op, payload)
         else:
-            answer = client.send_request(clock, self.endpoint, self._identity, op, payload, self._timeout)
-        if isinstance(answer, client.NoResponse):
+            answer = rpc.send_request(clock, self.endpoint, self._identity, op, payload, self._timeout)
+        if isinstance(answer, rpc.NoResponse):
             may_still_run = op == "tui.do" and not (answer.unsent or answer.hello_refused)
             raise RefusedError(f"{answer.reason}; it may still carry this out" if may_still_run else answer.reason)
         if answer.error_message:

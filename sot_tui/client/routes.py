@@ -15,7 +15,7 @@ from collections.abc import Mapping
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.records import Record
 from sot_tui.comm import frames, inbox, inbox_lock, mounts, names, registry
-lazy from sot_tui.client import client as wire, endpoints
+lazy from sot_tui.client import endpoints, rpc
 lazy from sot_tui.comm.home import CommHome
 
 NO_DAEMON = (
@@ -121,11 +121,11 @@ def _send_via_daemon(
     note = "\n".join(lookup.warnings)
     if not lookup.endpoint:
         return _make_send_failure(message.to, NO_LOCK_HERE if listed else NO_DAEMON, note)
-    caller = wire.build_client_identity(environ, host, message.sender, home.path)
+    caller = rpc.build_client_identity(environ, host, message.sender, home.path)
     request = {"from": message.sender, "to": message.to, "text": message.text, "broadcast": message.broadcast}
     timeout = inbox_lock.read_lock_timeout_from_env(inbox_lock.WRITE_TIMEOUT_VARIABLE, environ) + ANSWER_SECS
-    answer = wire.send_request(home.clock, lookup.endpoint, caller, "comm.file", request, timeout)
-    if reason := wire.describe_response_error(answer):
+    answer = rpc.send_request(home.clock, lookup.endpoint, caller, "comm.file", request, timeout)
+    if reason := rpc.describe_response_error(answer):
         return _make_send_failure(message.to, reason, note)
     return SendSuccess(f"filed -> @{message.to}", note, by_daemon=True)
 

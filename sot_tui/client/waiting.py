@@ -12,7 +12,7 @@ lazy import threading
 
 from sot_tui.base import processes
 from sot_tui.base.clock import MAX_ENV_SECS, Clock
-from sot_tui.client import client
+from sot_tui.client import rpc
 
 SCRIPT_SECS = 120.0
 """How long a command waits if no person is there to cancel it."""
@@ -24,24 +24,24 @@ CANCELLED = "you stopped waiting for the background service"
 
 def describe_wait(pid: int) -> str:
     """Say what is waited for. `pid` is the engine's process, or 0 if that is not known."""
-    advice = client.format_advice_if_engine_suspended(pid) if pid else None
+    advice = rpc.format_advice_if_engine_suspended(pid) if pid else None
     return f"Waiting for the background service: {advice}" if advice else "Waiting for the background service"
 
 
 def send_and_wait(
-    clock: Clock, endpoint: str, identity: client.ClientIdentity, op: str, payload: Mapping[str, Any]
-) -> client.DaemonResponse | client.NoResponse:
+    clock: Clock, endpoint: str, identity: rpc.ClientIdentity, op: str, payload: Mapping[str, Any]
+) -> rpc.DaemonResponse | rpc.NoResponse:
     """Like `client.send_request`, but wait for a daemon that is slow or suspended. The request is sent at most once."""
     is_watched = os.isatty(0) and os.isatty(2)
     deadline = clock.monotonic() + (MAX_ENV_SECS if is_watched else SCRIPT_SECS)
     while True:
         notice = _Notice(NOTICE_SECS) if is_watched else None
         try:
-            answer = client.send_request(clock, endpoint, identity, op, payload, deadline - clock.monotonic())
+            answer = rpc.send_request(clock, endpoint, identity, op, payload, deadline - clock.monotonic())
         finally:
             if notice:
                 notice.cancel()
-        if not (isinstance(answer, client.NoResponse) and answer.stopped_pid):
+        if not (isinstance(answer, rpc.NoResponse) and answer.stopped_pid):
             return answer
         # Nothing was sent. Connecting again before it continues would only fill the backlog of its socket.
         _print_wait(answer.stopped_pid, "Ctrl+C cancels" if is_watched else f"This gives up after {SCRIPT_SECS:g} s")

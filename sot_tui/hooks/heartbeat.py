@@ -4,7 +4,7 @@ The hook runs after every tool call, so it checks this limit before it imports o
 last read is the modification time of the empty file `state/hb-<key>.tick`.
 """
 
-from sot_tui.identity import scratch
+from sot_tui.comm import scratch
 lazy from sot_tui.comm.home import CommHome
 
 MIN_INTERVAL_SECS = 10.0

@@ -13,12 +13,12 @@ from typing import Any
 from sot_tui.agents.transcripts import senders
 from sot_tui.base.clock import Timestamp, format_timestamp, has_timestamp_format
 from sot_tui.base.text import MAX_LINE_CHARS
-from sot_tui.comm import facts
+from sot_tui.comm import facts, scratch
 from sot_tui.comm.facts import MACHINE, USER, StatusSubcommand
 from sot_tui.comm.registry import RegistryWriteFailed
 from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.hooks import heartbeat, stop_feedback
-from sot_tui.identity import entry_updates, scratch, turns
+from sot_tui.identity import entry_updates, turns
 from sot_tui.identity.entry_updates import StatusUpdate
 lazy from sot_tui.agents.sessions import handle_links
 lazy from sot_tui.comm.home import CommHome

@@ -8,7 +8,7 @@ starts.
 import json
 from collections.abc import Sequence
 
-from sot_tui.identity import scratch
+from sot_tui.comm import scratch
 lazy from sot_tui.comm.home import CommHome
 
 _NOTICE_PREFIXES = ("Stop hook feedback:", "<hook_prompt")

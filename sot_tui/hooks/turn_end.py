@@ -16,15 +16,15 @@ from contextlib import suppress
 
 from sot_tui.base.errors import SotError
 from sot_tui.base.records import Record
-from sot_tui.comm import inbox, questions
+from sot_tui.comm import inbox, questions, scratch
 from sot_tui.comm.facts import StatusSubcommand
 from sot_tui.comm.registry import RegistryWriteFailed
 from sot_tui.comm.registry_lock import RegistryLockTimeout
+from sot_tui.comm.scratch import StagedScratchFile
 from sot_tui.hooks import stop_feedback, turn_report
-from sot_tui.identity import entry_updates, scratch, turns
+from sot_tui.identity import entry_updates, turns
 from sot_tui.identity.announced_mail import mail_notice_record_file_name
 from sot_tui.identity.entry_updates import StatusUpdate
-from sot_tui.identity.scratch import StagedScratchFile
 lazy from sot_tui.agents.sessions import handle_links
 lazy from sot_tui.client import replying
 lazy from sot_tui.comm.home import CommHome

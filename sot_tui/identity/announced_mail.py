@@ -8,8 +8,7 @@ import fcntl
 import os
 
 from sot_tui.base import paths
-from sot_tui.comm import inbox
-from sot_tui.identity import scratch
+from sot_tui.comm import inbox, scratch
 lazy from sot_tui.comm.home import CommHome
 
 NOTICE = "[sot-comm] You have new mail. Call the sot tool poll, or without it run sot-tui poll, and act on it."

@@ -16,21 +16,12 @@ from sot_tui.agents.sessions import handle_links
 from sot_tui.base.clock import format_timestamp, parse_timestamp
 from sot_tui.base.errors import ExitCode, describe_error
 from sot_tui.base.records import Record
-from sot_tui.comm import facts, names, registry
+from sot_tui.comm import facts, names, registry, scratch
 from sot_tui.comm.facts import StatusSubcommand
 from sot_tui.comm.home import PROTOCOL_VERSION, CommHome
 from sot_tui.comm.registry import Registry, RegistryWriteFailed
 from sot_tui.comm.registry_lock import RegistryLockTimeout
-from sot_tui.identity import (
-    entry_updates,
-    handle_spelling,
-    operators,
-    row_claims,
-    scratch,
-    self_files,
-    session_identity,
-    turns,
-)
+from sot_tui.identity import entry_updates, handle_spelling, operators, row_claims, self_files, session_identity, turns
 from sot_tui.identity.handle_choice import (
     HandleChoice,
     HandleChoiceInputs,

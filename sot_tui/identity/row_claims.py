@@ -11,7 +11,7 @@ from collections.abc import Iterable, Mapping
 
 from sot_tui.base.jsonline import get_str
 from sot_tui.base.records import Record
-from sot_tui.client import client as wire, endpoints
+from sot_tui.client import endpoints, rpc
 from sot_tui.comm import registry
 from sot_tui.comm.registry import Registry, RegistryReadFailed
 from sot_tui.identity import session_identity
@@ -54,16 +54,16 @@ def query_handle_availability(
     lookup = endpoints.find_local_daemon(home, environ)
     if not lookup.endpoint:
         return AddressAvailabilityReport({}, lookup.warnings)
-    caller = wire.build_client_identity(environ, context.host, context.name, home.path)
+    caller = rpc.build_client_identity(environ, context.host, context.name, home.path)
     snapshot = registry.read_registry(home)
     rulings: dict[str, AddressAvailability] = {}
     for handle in dict.fromkeys(handles):
         # A join that names no terminal only asks whether the address is held.
         request = {"workspace_id": "", "handle": handle}
-        answer = wire.send_request(
-            home.clock, lookup.endpoint, caller, "agent.join", request, wire.read_response_timeout(environ)
+        answer = rpc.send_request(
+            home.clock, lookup.endpoint, caller, "agent.join", request, rpc.read_response_timeout(environ)
         )
-        if isinstance(answer, wire.NoResponse):
+        if isinstance(answer, rpc.NoResponse):
             break
         if answer.error_code == "held_by_row":
             row_ids = (get_str(answer.payload, key) for key in ("held_by_row", "row", "workspace_id"))
@@ -101,17 +101,17 @@ def report_handle_to_daemon(home: CommHome, environ: Mapping[str, str], context:
     lookup = endpoints.find_local_daemon(home, environ)
     if not lookup.endpoint:
         return "\n".join((*lookup.warnings, f"{warning}no daemon endpoint could be resolved; {consequence}"))
-    caller = wire.build_client_identity(environ, context.host, handle, home.path)
+    caller = rpc.build_client_identity(environ, context.host, handle, home.path)
     request = {"workspace_id": context.row, "handle": handle}
-    answer = wire.send_request(
-        home.clock, lookup.endpoint, caller, "agent.join", request, wire.read_response_timeout(environ)
+    answer = rpc.send_request(
+        home.clock, lookup.endpoint, caller, "agent.join", request, rpc.read_response_timeout(environ)
     )
-    if isinstance(answer, wire.NoResponse):
+    if isinstance(answer, rpc.NoResponse):
         return f"{warning}{answer.reason}; {consequence}"
     if answer.error_message or answer.payload.get("ok") is not True:
         return (
             f"{warning}the daemon did not take it: "
-            f"{answer.error_message or wire.format_payload_for_error(answer.payload)}; {consequence}"
+            f"{answer.error_message or rpc.format_payload_for_error(answer.payload)}; {consequence}"
         )
     return ""
 

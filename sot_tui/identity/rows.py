@@ -14,8 +14,8 @@ from sot_tui.base.errors import SotError
 from sot_tui.base.jsonline import get_str
 from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
-from sot_tui.client import client as wire, endpoints
-from sot_tui.client.client import ClientIdentity, DaemonResponse
+from sot_tui.client import endpoints, rpc
+from sot_tui.client.rpc import ClientIdentity, DaemonResponse
 lazy from sot_tui.comm.home import CommHome
 lazy from sot_tui.identity.session_identity import SessionIdentity
 
@@ -79,8 +79,8 @@ def find_daemon(
     lookup = endpoints.find_local_daemon(home, environ, explicit)
     if not lookup.endpoint:
         raise TerminalRequestFailure("; ".join((*lookup.warnings, NO_DAEMON)))
-    asker = wire.build_client_identity(environ, context.host, context.name, home.path)
-    return DaemonRequestSettings(home, lookup.endpoint, asker, wire.read_response_timeout(environ), lookup.warnings)
+    asker = rpc.build_client_identity(environ, context.host, context.name, home.path)
+    return DaemonRequestSettings(home, lookup.endpoint, asker, rpc.read_response_timeout(environ), lookup.warnings)
 
 
 def query_daemon_host_name(daemon: DaemonRequestSettings) -> str:
@@ -180,7 +180,7 @@ def type_line_into_terminal(daemon: DaemonRequestSettings, row: str, line: str, 
     request = {"workspace_id": row, "data_b64": data, "enter": True, "origin": origin}
     response = _send_daemon_request(daemon.replace(timeout=max(daemon.timeout, INPUT_SECS)), "pty.input", request)
     if response.get("ok") is not True:
-        raise TerminalRequestFailure(wire.describe_unexpected_response(response), outcome_unknown=True)
+        raise TerminalRequestFailure(rpc.describe_unexpected_response(response), outcome_unknown=True)
     return get_str(response, "enter")
 
 
@@ -190,7 +190,7 @@ def run_engine_command(daemon: DaemonRequestSettings, name: str, /, **fields: ob
     response = _send_daemon_request(daemon.replace(timeout=max(daemon.timeout, INPUT_SECS)), "tui.do", request)
     outcome = response.get("outcome")
     if not isinstance(outcome, dict):
-        raise TerminalRequestFailure(wire.describe_unexpected_response(response), outcome_unknown=True)
+        raise TerminalRequestFailure(rpc.describe_unexpected_response(response), outcome_unknown=True)
     if outcome.get("good") is not True:
         raise TerminalRequestFailure(get_str(outcome, "sentence"))
 
@@ -200,14 +200,14 @@ def _send_terminal_change_request(daemon: DaemonRequestSettings, op: str, reques
     response = _send_daemon_request(daemon, op, request)
     if get_str(response, "workspace_id"):
         return response
-    raise TerminalRequestFailure(wire.describe_unexpected_response(response), outcome_unknown=True)
+    raise TerminalRequestFailure(rpc.describe_unexpected_response(response), outcome_unknown=True)
 
 
 def _send_daemon_request(
     daemon: DaemonRequestSettings, op: str, request: Mapping[str, Any], *, only_reads: bool = False
 ) -> dict[str, Any]:
-    answer = wire.send_request(daemon.home.clock, daemon.endpoint, daemon.caller, op, request, daemon.timeout)
-    if isinstance(answer, wire.NoResponse):
+    answer = rpc.send_request(daemon.home.clock, daemon.endpoint, daemon.caller, op, request, daemon.timeout)
+    if isinstance(answer, rpc.NoResponse):
         # Once a request has been sent, the daemon may have carried it out without our seeing the answer.
         raise TerminalRequestFailure(answer.reason, outcome_unknown=not (answer.unsent or only_reads))
     if answer.error_message:

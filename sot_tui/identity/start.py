@@ -16,9 +16,10 @@ from collections.abc import Mapping, Sequence
 
 from sot_tui.base.errors import SotError
 from sot_tui.base.records import Record
+from sot_tui.comm import scratch
 from sot_tui.comm.facts import StatusSubcommand
 from sot_tui.comm.registry_lock import RegistryLockTimeout
-from sot_tui.identity import entry_updates, joining, scratch, session_identity, turns
+from sot_tui.identity import entry_updates, joining, session_identity, turns
 from sot_tui.identity.entry_updates import StatusUpdate
 from sot_tui.identity.joining import JoinRequest
 from sot_tui.identity.session_identity import SessionIdentity

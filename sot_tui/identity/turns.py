@@ -12,7 +12,7 @@ import os
 
 from sot_tui.base.clock import format_timestamp, has_timestamp_format
 from sot_tui.base.records import Record
-from sot_tui.identity import scratch
+from sot_tui.comm import scratch
 lazy from sot_tui.comm.home import CommHome
 lazy from sot_tui.identity.session_identity import SelfFile
 

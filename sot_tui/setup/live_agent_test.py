@@ -16,8 +16,9 @@ from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.program import executable_path, find_on_path
 from sot_tui.client.local_engine import LocalEngineClient
+from sot_tui.comm import scratch
 from sot_tui.fleet.values.requests import KEYS
-from sot_tui.identity import announced_mail, scratch
+from sot_tui.identity import announced_mail
 from sot_tui.setup.doctor.finding import DoctorFinding, fault, ok
 lazy from sot_tui.agents.definition import AgentDefinition
 lazy from sot_tui.comm.home import CommHome

@@ -16,8 +16,8 @@ from sot_tui.comm import names, registry
 from sot_tui.comm.inbox_lock import DEFAULT_TIMEOUTS, READ_TIMEOUT_VARIABLE, WRITE_TIMEOUT_VARIABLE
 from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.setup.doctor.finding import FreeSpace, PathReadError, PathStatResult
-lazy from sot_tui.client import client as wire
-lazy from sot_tui.client.client import NoResponse
+lazy from sot_tui.client import rpc
+lazy from sot_tui.client.rpc import NoResponse
 lazy from sot_tui.comm.home import CommHome
 
 DAEMON_TIMEOUT_SECS = 2.0
@@ -76,15 +76,15 @@ def ping_daemon(home: CommHome, host: str, endpoint: str) -> NoResponse | None:
     """Ping the local daemon. Return why it did not answer, or None if it did or none is listening."""
     if not isinstance(endpoints.parse_endpoint(endpoint), UnixEndpoint):
         return None
-    answer = wire.send_request(
+    answer = rpc.send_request(
         home.clock,
         endpoint,
-        wire.build_client_identity(os.environ, host, "", home.path),
+        rpc.build_client_identity(os.environ, host, "", home.path),
         "ping",
         {},
         DAEMON_TIMEOUT_SECS,
     )
-    return answer if isinstance(answer, wire.NoResponse) else None
+    return answer if isinstance(answer, rpc.NoResponse) else None
 
 
 def query_machine_links(home: CommHome, host: str) -> MachineLinksReport | None:
@@ -97,9 +97,9 @@ def query_machine_links(home: CommHome, host: str) -> MachineLinksReport | None:
         return MachineLinksReport(concern, None)
     if not isinstance(endpoints.parse_endpoint(endpoint), UnixEndpoint):
         return MachineLinksReport(concern, None, f"{endpoint} is used instead of this machine's background service")
-    caller = wire.build_client_identity(os.environ, host, "", home.path)
-    answer = wire.send_request(home.clock, endpoint, caller, "version.query", {}, DAEMON_TIMEOUT_SECS)
-    if isinstance(answer, wire.NoResponse):
+    caller = rpc.build_client_identity(os.environ, host, "", home.path)
+    answer = rpc.send_request(home.clock, endpoint, caller, "version.query", {}, DAEMON_TIMEOUT_SECS)
+    if isinstance(answer, rpc.NoResponse):
         return MachineLinksReport(concern, None, answer.reason)
     link_state = links.parse_link_status(answer.payload.get("links"))
     if answer.error_message:

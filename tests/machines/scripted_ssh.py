@@ -5,7 +5,7 @@ import subprocess
 import pytest
 
 from sot_tui.base import about
-from sot_tui.client import client as wire
+from sot_tui.client import rpc
 from sot_tui.client.machines import daemon_connection, ssh
 from sot_tui.client.machines.stored import RemoteMachine
 from sot_tui.comm.home import CommHome
@@ -21,7 +21,7 @@ def home(comm_home):
 
 
 def reply(number, **payload):
-    return wire.encode_frame(number, "res", "any", payload)
+    return rpc.encode_frame(number, "res", "any", payload)
 
 
 def welcome(number=1, session="first"):

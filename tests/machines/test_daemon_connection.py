@@ -8,7 +8,7 @@ import pytest
 
 from sot_tui.base import about, paths
 from sot_tui.base.errors import RefusedError
-from sot_tui.client import client as wire
+from sot_tui.client import rpc
 from sot_tui.client.machines import command_log, daemon_connection, handshake, ssh
 from sot_tui.client.machines.status import MachineUnreachable
 from tests.machines.scripted_ssh import ATLAS, home, play, reply, welcome
@@ -45,7 +45,7 @@ def test_command_from_an_agent_is_refused_and_logged_on_one_line(home, play):
         (welcome() + outcome(7) + outcome(good=False, sentence="refused"), "refused"),
         (welcome() + reply(2, json="[]"), "not understood"),
         (reply(1, error=HOSTILE), "refused the connection: a␊\ufffdb"),
-        (b"x" * (wire.FRAME_LIMIT + 1), "too long"),
+        (b"x" * (rpc.FRAME_LIMIT + 1), "too long"),
     ],
     ids=["refusal", "failure", "another reply", "no outcome", "hello refused", "endless line"],
 )

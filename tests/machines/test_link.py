@@ -8,7 +8,7 @@ from types import SimpleNamespace
 import pytest
 
 from sot_tui.base import about, json_values
-from sot_tui.client import client as wire
+from sot_tui.client import rpc
 from sot_tui.client.machines import untrusted
 from sot_tui.client.machines.status import MachineUnreachable
 from sot_tui.client.machines.stored import RemoteMachine
@@ -55,9 +55,9 @@ class FarDaemon:
             self.session = self.next_session
             asyncio.get_running_loop().call_soon(link.abort, "cut off")
         elif frame.kind == "req":
-            link.feed(wire.encode_frame(frame.number, "res", frame.op, reply))
+            link.feed(rpc.encode_frame(frame.number, "res", frame.op, reply))
         if frame.op == "tui.follow":
-            link.feed(wire.encode_frame(0, "evt", "tui.delta", {"json": "{}", "now": 1.0}))
+            link.feed(rpc.encode_frame(0, "evt", "tui.delta", {"json": "{}", "now": 1.0}))
 
 
 class Link(SshDaemonConnection):
@@ -69,7 +69,7 @@ class Link(SshDaemonConnection):
         self.feed = self._reader.feed_data
         self.backlog = 0
         self._input = SimpleNamespace(
-            write=lambda data: daemon.receive(self, wire.decode_frame(data)),
+            write=lambda data: daemon.receive(self, rpc.decode_frame(data)),
             get_write_buffer_size=lambda: self.backlog,
             is_closing=self.lost.is_set,
         )
@@ -196,9 +196,7 @@ def list_links(screen):
 
 
 def test_last_screen_keeps_web_links_but_not_links_to_remote_files():
-    stopped = decoding.decode_stopped_terminal(
-        CollectedReply(wire.DaemonResponse({"reason": HOSTILE}), encode_screen())
-    )
+    stopped = decoding.decode_stopped_terminal(CollectedReply(rpc.DaemonResponse({"reason": HOSTILE}), encode_screen()))
     assert (stopped.message, list_links(stopped.screen)) == ("a\ufffdb", ["https:"])
 
 

@@ -3,7 +3,7 @@
 import pytest
 
 from sot_tui.base import about
-from sot_tui.client import client as wire
+from sot_tui.client import rpc
 from sot_tui.client.machines import handshake
 from sot_tui.client.machines.status import ConnectionState
 from sot_tui.engine.control_socket.ops.admission import ClientHello, HandshakeValidator
@@ -63,7 +63,7 @@ async def test_dashboard_connects_by_itself_once_the_machine_is_upgraded(atlas, 
 def test_daemon_refuses_only_another_machines_sot_tui_of_another_release():
     def validate(**changes):
         hello = handshake.build_hello("lap", is_dashboard=True) | changes
-        frame = wire.decode_frame(wire.encode_frame(1, "req", "hello", hello))
+        frame = rpc.decode_frame(rpc.encode_frame(1, "req", "hello", hello))
         return HandshakeValidator("2.0.0+g1111111", "atlas", "/comm").validate(frame)
 
     rejection = validate(app_version="0.8.0+gf219219")

@@ -8,7 +8,7 @@ import time
 import pytest
 
 from sot_tui.base import about
-from sot_tui.client import client as wire
+from sot_tui.client import rpc
 from sot_tui.client.machines import untrusted
 from sot_tui.client.machines.status import ConnectionState
 from sot_tui.engine.machines import ssh_connection
@@ -18,11 +18,11 @@ WELCOME = {"app_version": about.RELEASE, "host": "atlas", "session_id": "s"}
 
 
 def response(number, **payload):
-    return wire.encode_frame(number, "res", "any", payload)
+    return rpc.encode_frame(number, "res", "any", payload)
 
 
 def delta(now=1000.0, **changes):
-    return wire.encode_frame(0, "evt", "tui.delta", {"json": json.dumps(changes), "now": now})
+    return rpc.encode_frame(0, "evt", "tui.delta", {"json": json.dumps(changes), "now": now})
 
 
 def play(atlas, *frames):
@@ -43,7 +43,7 @@ async def test_only_harmless_data_is_kept_from_a_state_with_escapes_commands_and
         "tmux_socket": "/t",
         "new": 1,
     }
-    request = wire.encode_frame(7, "req", "comm.file", {"to": "me", "text": "run this"})
+    request = rpc.encode_frame(7, "req", "comm.file", {"to": "me", "text": "run this"})
     row = dict.fromkeys(("id", "slug", "label", "root", "agent", "phase"), "r")
     sessions = {"put": {"k": {**session, "finished": 1e300}}}
     changes = delta(sessions=sessions, rows={"put": {"r": row | {"last_session": session}}}, field_of_next_year=[1])
@@ -65,9 +65,9 @@ async def test_only_harmless_data_is_kept_from_a_state_with_escapes_commands_and
         pytest.param(b"not json\n", id="no-frame"),
         pytest.param(delta(agents={"put": {"a": 3}}), id="wrong-type"),
         pytest.param(delta(now="noon"), id="no-time"),
-        pytest.param(wire.encode_frame(0, "evt", "tui.delta", {"json": "[" * 100_000, "now": 1}), id="deep"),
-        pytest.param(wire.encode_frame(0, "evt", "tui.delta", {"json": "x"}) * 600, id="endless-parts"),
-        pytest.param(wire.encode_frame(0, "evt", "tui.terminal", {"channel": []}), id="no-channel"),
+        pytest.param(rpc.encode_frame(0, "evt", "tui.delta", {"json": "[" * 100_000, "now": 1}), id="deep"),
+        pytest.param(rpc.encode_frame(0, "evt", "tui.delta", {"json": "x"}) * 600, id="endless-parts"),
+        pytest.param(rpc.encode_frame(0, "evt", "tui.terminal", {"channel": []}), id="no-channel"),
         pytest.param(delta(agents={"put": {str(n): {"handle": "a"} for n in range(5001)}}), id="too-many"),
     ],
 )

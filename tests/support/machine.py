@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from sot_tui.base import processes
-from sot_tui.client import client, endpoints
+from sot_tui.client import endpoints, rpc
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.comm.registry import read_registry
 from sot_tui.fleet import as_json
@@ -74,8 +74,8 @@ class Machine:
     def ask(self, op, **payload):
         home = get_current_comm_home()
         endpoint = f"unix:{endpoints.local_socket_path(home, os.environ)}"
-        answer = client.send_request(
-            home.clock, endpoint, client.build_client_identity({}, "box", "", home.path), op, payload, DEADLINE_SECS
+        answer = rpc.send_request(
+            home.clock, endpoint, rpc.build_client_identity({}, "box", "", home.path), op, payload, DEADLINE_SECS
         )
         return getattr(answer, "payload", {})
 

@@ -16,7 +16,7 @@ from pathlib import Path
 import pytest
 
 from sot_tui.base import processes
-from sot_tui.client import client
+from sot_tui.client import rpc
 from sot_tui.client.machines import stored
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.machines import ssh_connection
@@ -101,8 +101,8 @@ class OtherMachine:
     def ask(self, op, **payload):
         """Send a request straight to its daemon."""
         endpoint = f"unix:{self.folder}/run/sot/sessions/sot.sock"
-        caller = client.ClientIdentity(self.name, "", "cli")
-        answer = client.send_request(get_current_comm_home().clock, endpoint, caller, op, payload, DEADLINE_SECS)
+        caller = rpc.ClientIdentity(self.name, "", "cli")
+        answer = rpc.send_request(get_current_comm_home().clock, endpoint, caller, op, payload, DEADLINE_SECS)
         return getattr(answer, "payload", {})
 
     def run_engine_command(self, name, **fields):

@@ -10,7 +10,7 @@ from sot_tui.agents.transcripts.reading import entries, logs
 from sot_tui.base import config, crash_log, jsonline, log_file, paths, toml_file
 from sot_tui.cli.commands import send
 from sot_tui.cli.commands.recordings import screen
-from sot_tui.client import client as socket_client
+from sot_tui.client import rpc
 from sot_tui.client.machines import stored, untrusted
 from sot_tui.comm import facts, names, poll_pages, questions, registry
 from sot_tui.engine import event_log
@@ -147,7 +147,7 @@ LIMITS = {
     "`crash.log` and `warnings.log`": [crash_log.MAX_LOG_BYTES],
     "Log of pushes": [decision_log.ROTATE_BYTES],
     "Projects with remembered start options": [start_defaults.MAX_PROJECTS],
-    "Socket frame": [socket_client.FRAME_LIMIT],
+    "Socket frame": [rpc.FRAME_LIMIT],
     "Socket path": [paths.MAX_SOCKET_PATH_BYTES],
     "Connections": [server.CONNECTIONS_LIMIT],
     "Requests in progress": [connection.PENDING_LIMIT, server.REQUESTS_PER_PROCESS],

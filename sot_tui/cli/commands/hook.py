@@ -19,10 +19,10 @@ from sot_tui.base.errors import ExitCode, SotError, StdoutWriteError
 from sot_tui.base.jsonline import encode_compact
 from sot_tui.base.records import Record
 from sot_tui.cli.shared.console import print_stderr, report_failure, write_stdout
+from sot_tui.comm import scratch
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.hooks import hook_input
 from sot_tui.hooks.hook_input import ALLOWED_CHECK_VARIABLE, HookInput, InvalidHookInput
-from sot_tui.identity import scratch
 lazy from sot_tui.agents import conversations
 lazy from sot_tui.agents.channels import commit_note, mail_signals
 lazy from sot_tui.agents.channels.mail_signals import NewMailSignalFile

@@ -11,7 +11,7 @@ from sot_tui.base.errors import ExitCode
 from sot_tui.cli.commands.send import parse_recipient, send_message
 from sot_tui.cli.shared.caller import identify_caller
 from sot_tui.cli.shared.console import print_result, print_stderr, report_failure, report_usage_error
-from sot_tui.client import client as wire, endpoints, routes
+from sot_tui.client import endpoints, routes, rpc
 from sot_tui.comm import names
 from sot_tui.comm.home import CommHome, get_current_comm_home
 
@@ -73,12 +73,10 @@ def _publish_notice(home: CommHome, host: str, endpoint: str, text: str) -> Exit
     if caller.refusal:
         return report_failure(f"ERROR: {caller.refusal}")
     request = {"from": caller.name, "to": "", "text": text}
-    client = wire.build_client_identity(os.environ, host, caller.name, home.path)
-    reply = wire.send_request(
-        home.clock, endpoint, client, "agent.send", request, wire.read_response_timeout(os.environ)
-    )
-    error = wire.describe_response_error(reply)
-    if isinstance(reply, wire.NoResponse) or error:
+    client = rpc.build_client_identity(os.environ, host, caller.name, home.path)
+    reply = rpc.send_request(home.clock, endpoint, client, "agent.send", request, rpc.read_response_timeout(os.environ))
+    error = rpc.describe_response_error(reply)
+    if isinstance(reply, rpc.NoResponse) or error:
         return report_failure(f"ERROR: {error}")
     receivers = reply.payload.get("receivers")
     receiver_names = [str(name) for name in receivers] if isinstance(receivers, list) else []

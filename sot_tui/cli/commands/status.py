@@ -13,12 +13,12 @@ from sot_tui.base import options
 from sot_tui.base.errors import ExitCode
 from sot_tui.cli.shared.caller import print_identity_notes
 from sot_tui.cli.shared.console import is_typed_at_terminal, print_stderr, report_failure
-from sot_tui.comm import facts, names
+from sot_tui.comm import facts, names, scratch
 from sot_tui.comm.facts import EVENTS, ROW_EVENTS, StatusSubcommand
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.comm.registry import RegistryReadFailed, RegistryWriteFailed
 from sot_tui.comm.registry_lock import RegistryLockTimeout
-from sot_tui.identity import ancestry, entry_updates, scratch, session_identity, turns
+from sot_tui.identity import ancestry, entry_updates, session_identity, turns
 
 USAGE = """\
 Examples:

@@ -7,9 +7,9 @@ from collections.abc import Mapping, Sequence
 
 from sot_tui.agents import catalog, custom_agents
 from sot_tui.base import processes
-from sot_tui.comm import cursor, poll_pages
+from sot_tui.comm import cursor, poll_pages, scratch
 from sot_tui.comm.poll_pages import PollOutputPage
-from sot_tui.identity import announced_mail, scratch
+from sot_tui.identity import announced_mail
 lazy from sot_tui.comm.home import CommHome
 
 

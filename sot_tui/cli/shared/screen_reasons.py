@@ -5,7 +5,7 @@ import os
 from sot_tui.client import endpoints
 from sot_tui.fleet.explanation import StateExplanationLine
 from sot_tui.fleet.reading.current import TIMEOUT_SECS
-lazy from sot_tui.client import client
+lazy from sot_tui.client import rpc
 lazy from sot_tui.comm.home import CommHome
 lazy from sot_tui.fleet.agent_view import AgentView
 
@@ -17,10 +17,10 @@ def fetch_screen_reasons(home: CommHome, host: str, agent: AgentView) -> list[St
     endpoint = endpoints.find_running_engine(home, os.environ)
     if not endpoint:
         return _report_unknown("the background service is not running")
-    caller = client.build_client_identity(os.environ, host, "", home.path)
+    caller = rpc.build_client_identity(os.environ, host, "", home.path)
     request = {"workspace_id": agent.row.id, "explain": True}
-    answer = client.send_request(home.clock, endpoint, caller, "pty.screen", request, TIMEOUT_SECS)
-    if isinstance(answer, client.NoResponse):
+    answer = rpc.send_request(home.clock, endpoint, caller, "pty.screen", request, TIMEOUT_SECS)
+    if isinstance(answer, rpc.NoResponse):
         return _report_unknown("the background service does not answer")
     if "error" in answer.payload:
         return _report_unknown(str(answer.payload["error"]))

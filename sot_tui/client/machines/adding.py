@@ -20,7 +20,7 @@ from sot_tui.base import about
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
-from sot_tui.client import client as wire, endpoints
+from sot_tui.client import endpoints, rpc
 from sot_tui.client.machines import releases, ssh, stored
 from sot_tui.client.machines.daemon_connection import LOGIN_SECS, RemoteDaemonConnection
 from sot_tui.client.machines.status import MachineNeedsUpgrade, NotInstalledOnMachine
@@ -141,9 +141,9 @@ def add_machine(
 def _query_local_engine_session_id(home: CommHome, environ: Mapping[str, str]) -> object:
     """Return the id that identifies the current run of the local engine, or None if no engine answers."""
     endpoint = endpoints.find_running_engine(home, environ)
-    caller = wire.build_client_identity(environ, names.get_configured_host_name(environ, home.procs), "")
-    reply = wire.send_request(home.clock, endpoint, caller, "hello", {}, 2.0) if endpoint else None
-    return reply.payload.get("session_id") if isinstance(reply, wire.DaemonResponse) else None
+    caller = rpc.build_client_identity(environ, names.get_configured_host_name(environ, home.procs), "")
+    reply = rpc.send_request(home.clock, endpoint, caller, "hello", {}, 2.0) if endpoint else None
+    return reply.payload.get("session_id") if isinstance(reply, rpc.DaemonResponse) else None
 
 
 def install_this_version(

@@ -14,7 +14,7 @@ lazy from subprocess import Popen
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.text import sanitize_line
-from sot_tui.client import client as wire
+from sot_tui.client import rpc
 from sot_tui.client.machines import command_log, handshake, ssh, untrusted
 from sot_tui.client.machines.ssh import read_ssh_timeouts
 from sot_tui.client.machines.status import MachineUnreachable
@@ -121,7 +121,7 @@ class RemoteDaemonConnection:
     def send_request(self, op: str, **payload: object) -> dict[str, Any]:
         """Send a request and return the response's payload."""
         self.connect()
-        response = wire.DaemonResponse(self._send_and_read_response(op, payload, self._response_secs))
+        response = rpc.DaemonResponse(self._send_and_read_response(op, payload, self._response_secs))
         if response.error_message:
             raise RequestRefused(sanitize_line(response.error_message), response.error_code)
         return response.payload
@@ -210,14 +210,14 @@ class RemoteDaemonConnection:
     def _send_and_read_response(self, op: str, payload: Mapping[str, object], seconds: float) -> dict[str, Any]:
         """Send one request and read up to its response. Raises MachineUnreachable after closing the connection."""
         self._last_id += 1
-        self._unsent = wire.encode_frame(self._last_id, "req", op, payload)
-        if len(self._unsent) - 1 > wire.FRAME_LIMIT:
-            raise RefusedError(f"the request has {len(self._unsent) - 1} bytes, and the limit is {wire.FRAME_LIMIT}")
+        self._unsent = rpc.encode_frame(self._last_id, "req", op, payload)
+        if len(self._unsent) - 1 > rpc.FRAME_LIMIT:
+            raise RefusedError(f"the request has {len(self._unsent) - 1} bytes, and the limit is {rpc.FRAME_LIMIT}")
         started = self._home.clock.monotonic()
         try:
             while True:
                 line = self._read_line(started, seconds)
-                frame = wire.decode_frame(line)
+                frame = rpc.decode_frame(line)
                 if frame is None and line.startswith(ssh.SERVING_BANNER.encode()):
                     self.program = os.fsdecode(line).removeprefix(ssh.SERVING_BANNER)
                     seconds = max(seconds, RESPONSE_SECS)  # the login is over, but the daemon may have to start
@@ -239,7 +239,7 @@ class RemoteDaemonConnection:
         assert process and process.stdin and process.stdout and process.stderr  # noqa: S101, PT018  (for mypy)
         while (remaining := started + seconds - self._home.clock.monotonic()) > 0:
             line, newline, rest = self._buffer.partition(b"\n")
-            if len(line) > wire.FRAME_LIMIT:
+            if len(line) > rpc.FRAME_LIMIT:
                 raise ValueError("a line is too long")
             if newline:
                 self._buffer = rest

@@ -6,7 +6,7 @@ from typing import Any
 from sot_tui.base import about, jsonline
 from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
-from sot_tui.client import client as wire
+from sot_tui.client import rpc
 from sot_tui.client.machines import releases
 from sot_tui.client.machines.status import MachineUnreachable
 lazy from sot_tui.client.machines.stored import RemoteMachine
@@ -28,7 +28,7 @@ def build_hello(own_host: str, *, is_dashboard: bool) -> dict[str, object]:
     """Return the payload of the first frame that this machine sends."""
     return {
         "client_id": "sot-tui",
-        "protocol": wire.PROTOCOL,
+        "protocol": rpc.PROTOCOL,
         "app_version": about.get_package_version(),
         "lenient": True,
         "remote": True,
@@ -41,7 +41,7 @@ def build_hello(own_host: str, *, is_dashboard: bool) -> dict[str, object]:
 
 def parse_hello_response(machine: RemoteMachine, payload: dict[str, Any]) -> RemoteDaemonInfo:
     """Parse a remote daemon's response to the hello frame. Raises MachineUnreachable if it is incompatible."""
-    response = wire.DaemonResponse(payload)
+    response = rpc.DaemonResponse(payload)
     version_key = "backend_version" if response.error_message else "app_version"
     version = sanitize_line(jsonline.get_str(payload, version_key), 60)
     if version or not response.error_message:

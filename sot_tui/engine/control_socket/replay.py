@@ -3,7 +3,7 @@
 from collections import deque
 from collections.abc import Mapping
 
-from sot_tui.client import client as wire
+from sot_tui.client import rpc
 
 REPLAY_EVENTS = 256
 """How many recent events are kept to replay to a client that reconnects."""
@@ -23,7 +23,7 @@ class EventReplayBuffer:
     def add_event(self, op: str, payload: Mapping[str, object]) -> bytes:
         """Give an event the next sequence number, store it for replay, and return it encoded for sending."""
         self.revision += 1
-        data = wire.encode_frame(0, "evt", op, payload, self.revision)
+        data = rpc.encode_frame(0, "evt", op, payload, self.revision)
         self._frames.append((self.revision, data))
         self._total_bytes += len(data)
         while self._frames and (len(self._frames) > REPLAY_EVENTS or self._total_bytes > REPLAY_BYTES):

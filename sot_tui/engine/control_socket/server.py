@@ -21,7 +21,7 @@ from sot_tui.base import paths, peers, processes
 from sot_tui.base.errors import SotError, UnreadableError
 from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
-from sot_tui.client import client as wire, endpoints, links
+from sot_tui.client import endpoints, links, rpc
 from sot_tui.client.machines.handshake import REMOTE_PROTOCOL
 from sot_tui.engine.client import LocalEngine, PauseRegistryWrites
 from sot_tui.engine.control_socket import listener as listeners
@@ -311,7 +311,7 @@ class ControlServer:
         """Serve a connection until it ends. An error ends only this connection."""
         self._unstarted_sockets.discard(accepted)
         loop = asyncio.get_running_loop()
-        reader = asyncio.StreamReader(limit=wire.FRAME_LIMIT)
+        reader = asyncio.StreamReader(limit=rpc.FRAME_LIMIT)
         protocol = asyncio.StreamReaderProtocol(reader)
         try:
             transport, _ = await loop.connect_accepted_socket(lambda: protocol, accepted)
@@ -352,7 +352,7 @@ class ControlServer:
             self._log_rejection(
                 f"a hello was refused ({hello.code})", f", of process {connection.pid}: {hello.message}"
             )
-            await connection.send(wire.encode_frame(first.number, "res", "hello", hello.to_payload()))
+            await connection.send(rpc.encode_frame(first.number, "res", "hello", hello.to_payload()))
             return
         if hello.role is ClientRole.HANDOFF:
             await self._reject_unsupported_handoff_role(connection, first)
@@ -394,7 +394,7 @@ class ControlServer:
                 self._start_request_task(connection, frame)
 
     async def _validate_hello(
-        self, connection: PeerConnection, first: wire.DaemonFrame
+        self, connection: PeerConnection, first: rpc.DaemonFrame
     ) -> ClientHello | HandshakeRejection:
         """Check a client's first frame. A link is offered other agents' mail, so no agent may open one."""
         hello = self._admission.validate(first)
@@ -405,7 +405,7 @@ class ControlServer:
                 return HandshakeRejection("not_a_person", f"this process is no link of another machine: {reason}")
         return hello
 
-    def _admit_client(self, connection: PeerConnection, hello: ClientHello, first: wire.DaemonFrame) -> None:
+    def _admit_client(self, connection: PeerConnection, hello: ClientHello, first: rpc.DaemonFrame) -> None:
         """Answer a client's handshake, replay the events that it missed, and subscribe it to new ones."""
         connection.hello = hello
         self._admitted[connection] = None
@@ -417,7 +417,7 @@ class ControlServer:
         if hello.role is ClientRole.LINK:
             self._hub.add_link(connection)
 
-    def _build_hello_response(self, first: wire.DaemonFrame, *, has_lost_events: bool) -> bytes:
+    def _build_hello_response(self, first: rpc.DaemonFrame, *, has_lost_events: bool) -> bytes:
         """Return the response to a client's handshake.
 
         `has_lost_events` tells a reconnecting client that some of the events it missed are no longer available.
@@ -430,14 +430,14 @@ class ControlServer:
             "project_root": paths.home_folder(self.config.environ),
             "label": self.config.label,
             "clients_connected": len(self._admitted),
-            "protocol": wire.PROTOCOL,
+            "protocol": rpc.PROTOCOL,
             "app_version": self.config.version,
             "proxy": False,
             "comm_home": self._home.path,
         }
         if first.payload.get("remote") is True:
             payload["remote_protocol"] = REMOTE_PROTOCOL
-        return wire.encode_frame(first.number, "res", "hello", payload, self.latest_event_number)
+        return rpc.encode_frame(first.number, "res", "hello", payload, self.latest_event_number)
 
     def _list_events_missed_by_client(self, hello: ClientHello) -> list[bytes] | None:
         """Return the events that a reconnecting peer has missed, or None if some are no longer available."""
@@ -447,7 +447,7 @@ class ControlServer:
             return None
         return self._replay.list_events_after(hello.last_seen_revision)
 
-    async def _reject_unsupported_handoff_role(self, connection: PeerConnection, first: wire.DaemonFrame) -> None:
+    async def _reject_unsupported_handoff_role(self, connection: PeerConnection, first: rpc.DaemonFrame) -> None:
         """Complete the handshake of a client with the unsupported `handoff` role, then refuse its first request."""
         await connection.send(self._build_hello_response(first, has_lost_events=False))
         async with asyncio.timeout(HELLO_SECS):
@@ -458,7 +458,7 @@ class ControlServer:
             payload = {"error": f"unknown op: {frame.op}"}
         else:
             payload = {"error": f"a handoff connection cannot ask for {frame.op}", "code": "bad_request"}
-        await connection.send(wire.encode_frame(frame.number, "res", frame.op, payload))
+        await connection.send(rpc.encode_frame(frame.number, "res", frame.op, payload))
 
     def _remove_connection(self, connection: PeerConnection) -> None:
         self._connections.pop(connection, None)
@@ -480,7 +480,7 @@ class ControlServer:
 
     # -- requests ------------------------------------------------------------------------------------------------------
 
-    def _start_request_task(self, connection: PeerConnection, frame: wire.DaemonFrame) -> None:
+    def _start_request_task(self, connection: PeerConnection, frame: rpc.DaemonFrame) -> None:
         if self._group is None or self._draining:
             connection.pending.release()
             return
@@ -489,7 +489,7 @@ class ControlServer:
             tasks.add(task)
             task.add_done_callback(tasks.discard)
 
-    async def _handle_request(self, connection: PeerConnection, frame: wire.DaemonFrame) -> None:
+    async def _handle_request(self, connection: PeerConnection, frame: rpc.DaemonFrame) -> None:
         """Run one request, send its response, and free the `pending` slot that was taken when it was read."""
         try:
             async with self._get_request_slots(connection.pid):
@@ -502,7 +502,7 @@ class ControlServer:
         """Return the semaphore that all running requests of a process share, creating it for the first one."""
         return self._process_slots.setdefault(pid, asyncio.Semaphore(REQUESTS_PER_PROCESS))
 
-    async def _run_request_handler(self, connection: PeerConnection, frame: wire.DaemonFrame) -> OpReply:
+    async def _run_request_handler(self, connection: PeerConnection, frame: rpc.DaemonFrame) -> OpReply:
         op = self._ops.get(frame.op)
         if op is None:
             return OpReply({"error": f"unknown op: {frame.op}"})
@@ -562,17 +562,17 @@ class ControlServer:
         for connection in tuple(self._admitted):
             if connection.wants_changes:
                 connection.wants_changes = False
-                connection.send_event(wire.encode_frame(0, "evt", "tui.changed", {}))
+                connection.send_event(rpc.encode_frame(0, "evt", "tui.changed", {}))
 
 
-def _encode_response(request: wire.DaemonFrame, reply: OpReply) -> bytes:
+def _encode_response(request: rpc.DaemonFrame, reply: OpReply) -> bytes:
     """Encode the response to a request, or an error in its place if it exceeds the protocol's frame limit."""
-    data = wire.encode_frame(request.number, "res", request.op, reply.payload, reply.rev)
+    data = rpc.encode_frame(request.number, "res", request.op, reply.payload, reply.rev)
     size = len(data) - 1  # the limit does not count the line break
-    if size <= wire.FRAME_LIMIT:
+    if size <= rpc.FRAME_LIMIT:
         return data
-    message = f"frame envelope is {size} bytes; cap is {wire.FRAME_LIMIT}"
-    return wire.encode_frame(request.number, "res", request.op, {"error": message, "code": "envelope_too_large"})
+    message = f"frame envelope is {size} bytes; cap is {rpc.FRAME_LIMIT}"
+    return rpc.encode_frame(request.number, "res", request.op, {"error": message, "code": "envelope_too_large"})
 
 
 def _find_first_exception(group: BaseExceptionGroup[SotError]) -> BaseException:

@@ -15,7 +15,7 @@ from contextlib import suppress
 from sot_tui.base import machine_name
 from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.base.text import sanitize_line
-from sot_tui.client import client as wire, daemon_lock, endpoints
+from sot_tui.client import daemon_lock, endpoints, rpc
 from sot_tui.comm import names
 from sot_tui.engine.control_socket import listener
 from sot_tui.engine.fleet_events import EngineRoleDecided
@@ -184,9 +184,9 @@ def _describe_other_daemon(home: CommHome, environ: Mapping[str, str], path: str
         host = names.get_configured_host_name(environ, home.procs)
     except SotError:
         return f"another daemon serves {path}"
-    caller = wire.ClientIdentity(host=host, name="", role="cli")
-    answer = wire.send_request(home.clock, f"unix:{path}", caller, "version.query", {}, VERSION_QUERY_SECS)
-    about = answer.payload.get("daemon") if isinstance(answer, wire.DaemonResponse) else None
+    caller = rpc.ClientIdentity(host=host, name="", role="cli")
+    answer = rpc.send_request(home.clock, f"unix:{path}", caller, "version.query", {}, VERSION_QUERY_SECS)
+    about = answer.payload.get("daemon") if isinstance(answer, rpc.DaemonResponse) else None
     if not isinstance(about, dict):
         return f"another daemon serves {path}"
     message = f"another daemon ({about.get('program') or 'sotd'} {about.get('app_version')}) serves {path}"

@@ -14,7 +14,7 @@ from contextlib import contextmanager, suppress
 
 from sot_tui.base import about, paths, peers, processes, runner
 from sot_tui.base.errors import RefusedError, SotError, describe_error
-from sot_tui.client import client as wire, daemon_lock, endpoints, versions
+from sot_tui.client import daemon_lock, endpoints, rpc, versions
 from sot_tui.client.daemon_lock import DaemonLockHolder
 from sot_tui.client.local_engine import LocalEngineClient
 from sot_tui.comm import names
@@ -290,10 +290,10 @@ def _run_command_or_raise(command: Sequence[str]) -> str:
 
 def _get_socket_listener_pid(home: CommHome, environ: Mapping[str, str]) -> int | None:
     """Return the pid of the process listening on the daemon's socket, according to the kernel."""
-    connection = wire.connect_unix_socket(
+    connection = rpc.connect_unix_socket(
         home.clock, endpoints.local_socket_path(home, environ), home.clock.monotonic() + _QUERY_SECS
     )
-    if isinstance(connection, wire.NoResponse):
+    if isinstance(connection, rpc.NoResponse):
         return None
     try:
         return peers.get_peer_pid(connection)

@@ -4,6 +4,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
 
+from sot_tui.comm import scratch
 from sot_tui.engine.answers import mail_questions
 from sot_tui.engine.client import CommandOutcome, EventTopic
 from sot_tui.engine.command_types import mail
@@ -14,7 +15,7 @@ from sot_tui.engine.mail.threads import create_thread_reader
 from sot_tui.engine.mail.user_store import open_user_store
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet.roster import get_roster
-from sot_tui.identity import announced_mail, scratch
+from sot_tui.identity import announced_mail
 
 
 @command_handler(mail.SendMessage, log=EventTopic.MAIL)

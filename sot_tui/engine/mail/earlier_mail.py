@@ -13,8 +13,8 @@ from dataclasses import replace
 from sot_tui.base.clock import format_timestamp, parse_timestamp
 from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.client import replying, routes
-from sot_tui.comm import cursor, frames, inbox, questions, registry
-from sot_tui.identity import operators, scratch
+from sot_tui.comm import cursor, frames, inbox, questions, registry, scratch
+from sot_tui.identity import operators
 lazy from sot_tui.comm.home import CommHome
 lazy from sot_tui.engine.client import InboxMessage
 

@@ -20,7 +20,7 @@ from functools import partial
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.errors import UsageError
 from sot_tui.base.records import Record
-from sot_tui.client import client as wire, endpoints, topology
+from sot_tui.client import endpoints, rpc, topology
 from sot_tui.client.links import FORWARD_GRACE_SECS, NOT_HERE
 from sot_tui.comm import frames, inbox, inbox_lock, mounts, names, registry
 lazy from sot_tui.comm.home import CommHome
@@ -303,9 +303,9 @@ class InboxDeliverer:
             return _build_delivery_failure(
                 f"this box's hosts.toml cannot be read, so it names no hub: {endpoint.reason}"
             )
-        caller = wire.ClientIdentity(self._host, f"sotd-{self._host}", "cli")
+        caller = rpc.ClientIdentity(self._host, f"sotd-{self._host}", "cli")
         seconds = wait_s + FORWARD_GRACE_SECS
-        answer = wire.send_request(
+        answer = rpc.send_request(
             self._home.clock,
             endpoint,
             caller,
@@ -314,13 +314,13 @@ class InboxDeliverer:
             seconds,
             daemon_name="the hub",
         )
-        if isinstance(answer, wire.NoResponse):
+        if isinstance(answer, rpc.NoResponse):
             return _build_delivery_failure(answer.reason)
         if answer.error_message:
             return InboxDeliveryFailure(answer.error_code or "file_failed", answer.error_message)
         if answer.payload.get("ok") is not True:
             return _build_delivery_failure(
-                f"the hub answered neither ok nor a refusal: {wire.format_payload_for_error(answer.payload)}"
+                f"the hub answered neither ok nor a refusal: {rpc.format_payload_for_error(answer.payload)}"
             )
         return InboxDeliverySuccess()
 

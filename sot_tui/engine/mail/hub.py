@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from itertools import count
 
 from sot_tui.base.text import sanitize_line
-from sot_tui.client import client as wire, links, topology
+from sot_tui.client import links, rpc, topology
 from sot_tui.client.links import LinkDeliveryRefused, LinkDeliveryTimedOut, MessageDeliveredOverLink
 from sot_tui.comm import inbox_lock
 from sot_tui.engine.mail.filer import DeliveryRequest, InboxDeliveryFailure, InboxDeliverySuccess
@@ -119,9 +119,9 @@ class MailHub:
             + links.FORWARD_GRACE_SECS
         )
         payload = request.to_forwarding_payload()
-        size = len(wire.encode_frame(_MAX_REQUEST_ID, "req", OP, payload)) - 1 if self._links else 0
-        if size > wire.FRAME_LIMIT:
-            return InboxDeliveryFailure("file_failed", f"frame envelope is {size} bytes; cap is {wire.FRAME_LIMIT}")
+        size = len(rpc.encode_frame(_MAX_REQUEST_ID, "req", OP, payload)) - 1 if self._links else 0
+        if size > rpc.FRAME_LIMIT:
+            return InboxDeliveryFailure("file_failed", f"frame envelope is {size} bytes; cap is {rpc.FRAME_LIMIT}")
         tasks = [
             asyncio.create_task(self._offer_message_to_machine(link, payload, seconds), name="sot-offer")
             for link in self._links.values()
@@ -166,7 +166,7 @@ class MailHub:
             async with asyncio.timeout(seconds), link.offer_slots:
                 # The link may have ended while this offer waited for a slot.
                 if not offer.answer.done():
-                    sent = link.connection.send(wire.encode_frame(number, "req", OP, payload))
+                    sent = link.connection.send(rpc.encode_frame(number, "req", OP, payload))
                 answer: (
                     MessageDeliveredOverLink | LinkDeliveryRefused | LinkDeliveryTimedOut | None
                 ) = await offer.answer
@@ -182,7 +182,7 @@ class MailHub:
             answer = LinkDeliveryTimedOut(link.host)
         return link.host, answer
 
-    def handle_response(self, connection: PeerConnection, frame: wire.DaemonFrame) -> None:
+    def handle_response(self, connection: PeerConnection, frame: rpc.DaemonFrame) -> None:
         """Pass a machine's response to the delivery that awaits it.
 
         Late, mismatched and malformed responses are ignored.

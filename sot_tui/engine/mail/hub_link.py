@@ -14,7 +14,7 @@ lazy from asyncio.subprocess import Process
 
 from sot_tui.base import runner
 from sot_tui.base.text import sanitize_line
-from sot_tui.client import client as wire, links, topology
+from sot_tui.client import links, rpc, topology
 from sot_tui.engine.control_socket.ops import mail
 from sot_tui.engine.control_socket.ops.connection import PENDING_LIMIT, ConnectionDropped, PeerConnection
 from sot_tui.engine.control_socket.ops.request import InvalidRequestPayload
@@ -124,11 +124,11 @@ class HubLink:
         assert self._hub is not None  # noqa: S101  (for the type checker: only called when there is a hub)
         starting = asyncio.create_task(
             asyncio.create_subprocess_exec(
-                *wire.build_ssh_bridge_command(self._hub, shared=wire.NO_CONNECTION_SHARING),
+                *rpc.build_ssh_bridge_command(self._hub, shared=rpc.NO_CONNECTION_SHARING),
                 stdin=asyncio.subprocess.PIPE,
                 stdout=asyncio.subprocess.PIPE,
                 stderr=asyncio.subprocess.PIPE,
-                limit=wire.FRAME_LIMIT,
+                limit=rpc.FRAME_LIMIT,
                 env=dict(self._environ),
                 cwd="/",
                 start_new_session=True,  # no terminal for ssh to prompt on, and a process group to kill
@@ -190,8 +190,8 @@ class HubLink:
 
         Return why the connection ended, or "" at EOF.
         """
-        hello = wire.encode_hello(
-            wire.ClientIdentity(self._host, f"sotd-{self._host}", "link"), f"sotd-hub-link-{self._home.procs.pid()}"
+        hello = rpc.encode_hello(
+            rpc.ClientIdentity(self._host, f"sotd-{self._host}", "link"), f"sotd-hub-link-{self._home.procs.pid()}"
         )
         connection.send_event(hello)
         try:
@@ -213,21 +213,21 @@ class HubLink:
             return str(dropped)
         return ""
 
-    async def _start_request_task(self, connection: PeerConnection, frame: wire.DaemonFrame) -> None:
+    async def _start_request_task(self, connection: PeerConnection, frame: rpc.DaemonFrame) -> None:
         """Start a task that handles a request. If too many are running, wait first, which pauses reading from ssh."""
         await self._request_slots.acquire()
         task = asyncio.create_task(self._respond_to_request(connection, frame), name="sot-link-offer")
         self._filing.add(task)
         task.add_done_callback(self._filing.discard)
 
-    async def _respond_to_request(self, connection: PeerConnection, frame: wire.DaemonFrame) -> None:
+    async def _respond_to_request(self, connection: PeerConnection, frame: rpc.DaemonFrame) -> None:
         try:
             payload = await self._execute_hub_request(frame)
-            await connection.send(wire.encode_frame(frame.number, "res", frame.op, payload))
+            await connection.send(rpc.encode_frame(frame.number, "res", frame.op, payload))
         finally:
             self._request_slots.release()
 
-    async def _execute_hub_request(self, frame: wire.DaemonFrame) -> Mapping[str, object]:
+    async def _execute_hub_request(self, frame: rpc.DaemonFrame) -> Mapping[str, object]:
         if frame.op == "ping":
             return {"ok": True}
         if frame.op != "comm.file":
@@ -257,8 +257,8 @@ async def _await_hello_response(connection: PeerConnection) -> str | None:
             continue
         if not isinstance(frame.payload, dict):
             return "the hub's answer to the hello is no object"
-        error = wire.DaemonResponse(frame.payload).error_message
-        return wire.HELLO_REFUSED + error if error else None
+        error = rpc.DaemonResponse(frame.payload).error_message
+        return rpc.HELLO_REFUSED + error if error else None
 
 
 class _LinkPinger:
@@ -274,7 +274,7 @@ class _LinkPinger:
         """Start pinging. Called once the hub has accepted the handshake."""
         self._began.set()
 
-    def handle_response(self, frame: wire.DaemonFrame) -> None:
+    def handle_response(self, frame: rpc.DaemonFrame) -> None:
         """Record the response to the latest ping, and ignore any other frame."""
         if frame.op == "ping" and frame.number == self._sent:
             self._answered = self._sent
@@ -284,7 +284,7 @@ class _LinkPinger:
         await self._began.wait()
         while True:
             self._sent += 1
-            self._connection.send_event(wire.encode_frame(self._sent, "req", "ping", {}))
+            self._connection.send_event(rpc.encode_frame(self._sent, "req", "ping", {}))
             await asyncio.sleep(PING_SECS)
             if self._answered != self._sent:
                 return f"the hub answered no ping within {PING_SECS:g} s"

@@ -8,7 +8,7 @@ typed into a remote terminal.
 from collections.abc import Mapping
 
 from sot_tui.base.text import sanitize_line
-from sot_tui.client import client as wire, endpoints
+from sot_tui.client import endpoints, rpc
 from sot_tui.client.topology import NoRouteToMachine
 from sot_tui.engine.client import CommandOutcome, RemoteAgentScreen
 from sot_tui.engine.executors import GrowingThreadPool
@@ -55,7 +55,7 @@ class RemoteScreenClient:
             return RemoteAgentScreen(
                 error=(
                     f"{_format_machine_name(agent)} sent something other than a screen: "
-                    f"{sanitize_line(wire.format_payload_for_error(answer.payload))}"
+                    f"{sanitize_line(rpc.format_payload_for_error(answer.payload))}"
                 )
             )
         if viewed and agent.is_done and fleet.is_host:
@@ -76,7 +76,7 @@ class RemoteScreenClient:
 
     async def _request_in_thread(
         self, fleet: Fleet, agent: RegistryEntry, op: str, payload: dict[str, object]
-    ) -> wire.DaemonResponse | str:
+    ) -> rpc.DaemonResponse | str:
         """Return the reply of the daemon on the agent's machine, or an error message."""
         return await self._work.run(
             lambda: _send_request_to_agent_machine(self._home, self._environ, fleet.host, agent, op, payload)
@@ -85,16 +85,16 @@ class RemoteScreenClient:
 
 def _send_request_to_agent_machine(
     home: CommHome, environ: Mapping[str, str], host: str, agent: RegistryEntry, op: str, payload: dict[str, object]
-) -> wire.DaemonResponse | str:
+) -> rpc.DaemonResponse | str:
     """Send a request about an agent's terminal to the daemon on its machine. Return the reply, or an error message."""
     if not agent.workspace_id:
         return f"it was not started from a dashboard, so {_format_machine_name(agent)} has nothing to show of it"
     endpoint = endpoints.read_route_to_machine(home, environ, host, agent.host)
     if isinstance(endpoint, NoRouteToMachine):
         return f"{_format_machine_name(agent)} cannot be reached: {sanitize_line(endpoint.reason)}"
-    caller = wire.ClientIdentity(host, f"sotd-{host}", "cli", home.path)
+    caller = rpc.ClientIdentity(host, f"sotd-{host}", "cli", home.path)
     request = {"workspace_id": agent.workspace_id, **payload}
-    answer = wire.send_request(
+    answer = rpc.send_request(
         home.clock,
         endpoint,
         caller,
@@ -103,7 +103,7 @@ def _send_request_to_agent_machine(
         REQUEST_SECS,
         daemon_name=f"the daemon on {_format_machine_name(agent)}",
     )
-    if isinstance(answer, wire.NoResponse):
+    if isinstance(answer, rpc.NoResponse):
         return sanitize_line(answer.reason)
     return sanitize_line(f"{_format_machine_name(agent)}: {answer.error_message}") if answer.error_message else answer
 

@@ -18,7 +18,7 @@ from sot_tui.base import about, peers
 from sot_tui.base.errors import SotError
 from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
-from sot_tui.client import client as wire, daemon_lock, versions, waiting
+from sot_tui.client import daemon_lock, rpc, versions, waiting
 from sot_tui.client.machines.status import MachineUnreachable
 from sot_tui.comm import names
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
@@ -53,7 +53,7 @@ async def connect_to_engine(
     """
     try:
         host = await blocking(lambda: names.get_configured_host_name(environ, home.procs))
-        reader, writer = await asyncio.open_unix_connection(path, limit=wire.FRAME_LIMIT + 1)
+        reader, writer = await asyncio.open_unix_connection(path, limit=rpc.FRAME_LIMIT + 1)
         client = EngineSocketClient(home, environ, reader, writer, blocking)
         try:
             socket = writer.get_extra_info("socket")
@@ -168,7 +168,7 @@ class EngineSocketClient(WindowClient):
             "client_id": "sot-tui",
             "instance": str(self._home.procs.pid()),
             "last_seen_revision": 0,
-            "protocol": wire.PROTOCOL,
+            "protocol": rpc.PROTOCOL,
             "app_version": about.get_package_version(),
             "host": host,
             "os_user": f"uid:{os.geteuid()}",
@@ -177,7 +177,7 @@ class EngineSocketClient(WindowClient):
             "comm_home": self._home.path,
         }
         welcome = await self.request("hello", hello)
-        response = wire.DaemonResponse(welcome)
+        response = rpc.DaemonResponse(welcome)
         if response.error_code == "outdated_window":
             return await self._blocking(self._describe_other_build)
         if response.error_message:
@@ -189,7 +189,7 @@ class EngineSocketClient(WindowClient):
             return f"it serves the message folder {comm_home}"
         if welcome.get("app_version") != about.get_package_version():
             return await self._blocking(self._describe_other_build)
-        refusal = wire.DaemonResponse(await self.request("tui.window", {})).error_message
+        refusal = rpc.DaemonResponse(await self.request("tui.window", {})).error_message
         if refusal:
             return refusal
         await self.wait_for_fleet(self.follow_fleet())

@@ -14,7 +14,7 @@ from typing import Any, cast
 from sot_tui.base import json_values
 from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
-from sot_tui.client import client as wire
+from sot_tui.client import rpc
 from sot_tui.client.machines.status import MachineUnreachable
 from sot_tui.engine.service_supervisor import wait_for_any_event
 from sot_tui.fleet.reading import fleet_deltas
@@ -33,7 +33,7 @@ class RequestNotSent(MachineUnreachable):
 class CollectedReply(Record):
     """A daemon's response. `text` is the JSON text that came with it, joined if it was sent in parts."""
 
-    response: wire.DaemonResponse
+    response: rpc.DaemonResponse
     text: str
 
 
@@ -41,7 +41,7 @@ class DaemonRefusal(Exception):
     """The daemon answered a request with an error. The error's text is untrusted."""
 
 
-def raise_if_refused(response: wire.DaemonResponse) -> None:
+def raise_if_refused(response: rpc.DaemonResponse) -> None:
     if response.error_message:
         raise DaemonRefusal(response.error_message)
 
@@ -81,7 +81,7 @@ class WindowClient(ABC):
 
     async def wait_for_fleet(self, following: asyncio.Future[dict[str, Any]]) -> None:
         """Wait for the first pushed fleet. Raises DaemonRefusal or MachineUnreachable."""
-        raise_if_refused(wire.DaemonResponse(await following))
+        raise_if_refused(rpc.DaemonResponse(await following))
         await wait_for_any_event(self._has_fleet, self.lost)
         if self.lost.is_set():
             raise self.error
@@ -187,10 +187,10 @@ class WindowClient(ABC):
                 part = await self.request("tui.more", {"ticket": part["more"]})
             except RequestNotSent:
                 raise self.error from None  # the request itself was sent
-            error = wire.DaemonResponse(part).error_message
+            error = rpc.DaemonResponse(part).error_message
             if error:
                 first = {**first, "error": error}
-        return CollectedReply(wire.DaemonResponse(first), "".join(texts))
+        return CollectedReply(rpc.DaemonResponse(first), "".join(texts))
 
     def abort(self, reason: str | MachineUnreachable) -> MachineUnreachable:
         """End the connection, fail every pending request, and return the error that they get."""
@@ -218,10 +218,10 @@ class WindowClient(ABC):
             buffer += chunk
             # The last piece is an incomplete line. A buffer that gained no line break is not searched again.
             *lines, buffer = buffer.split(b"\n") if b"\n" in chunk else [buffer]
-            if len(buffer) > wire.FRAME_LIMIT:
+            if len(buffer) > rpc.FRAME_LIMIT:
                 raise ValueError("a line is too long")
             for line in lines:
-                frame = wire.decode_frame(bytes(line))
+                frame = rpc.decode_frame(bytes(line))
                 if frame is None or not isinstance(frame.payload, dict):
                     self._on_stray_line(len(line) + 1)
                 elif frame.kind == "res":
@@ -251,9 +251,9 @@ class WindowClient(ABC):
     def _write_frame(self, number: int, kind: str, op: str, payload: Mapping[str, Any]) -> None:
         if self.lost.is_set():
             raise RequestNotSent(self.error.message)
-        data = wire.encode_frame(number, kind, op, payload)
-        if len(data) - 1 > wire.FRAME_LIMIT:
-            raise RequestNotSent(self._too_large_message.format(size=len(data) - 1, limit=wire.FRAME_LIMIT))
+        data = rpc.encode_frame(number, kind, op, payload)
+        if len(data) - 1 > rpc.FRAME_LIMIT:
+            raise RequestNotSent(self._too_large_message.format(size=len(data) - 1, limit=rpc.FRAME_LIMIT))
         self._write(data)
 
     @abstractmethod

@@ -8,7 +8,7 @@ from sot_tui.client import endpoints
 from sot_tui.comm import names
 from sot_tui.fleet.values.fleet import Fleet
 from sot_tui.fleet.values.registry import RegistryReadStatus
-lazy from sot_tui.client import client, waiting
+lazy from sot_tui.client import rpc, waiting
 lazy from sot_tui.comm.home import CommHome
 lazy from sot_tui.comm.registry import Registry
 lazy from sot_tui.fleet.reading import fleet_deltas, scan
@@ -54,13 +54,13 @@ def _fetch_fleet(
     endpoint = endpoints.find_running_engine(home, environ)
     if not endpoint:
         return None
-    caller = client.build_client_identity(environ, names.get_configured_host_name(environ, home.procs), "", home.path)
+    caller = rpc.build_client_identity(environ, names.get_configured_host_name(environ, home.procs), "", home.path)
     payload = {"changed": list(changed_folders)}
     if waits:
         answer = waiting.send_and_wait(home.clock, endpoint, caller, OP, payload)
     else:
-        answer = client.send_request(home.clock, endpoint, caller, OP, payload, TIMEOUT_SECS)
-    if isinstance(answer, client.NoResponse):
+        answer = rpc.send_request(home.clock, endpoint, caller, OP, payload, TIMEOUT_SECS)
+    if isinstance(answer, rpc.NoResponse):
         raise _NoAnswerError
     try:
         text = "".join(part["json"] for part in (*answer.earlier_parts, answer.payload))

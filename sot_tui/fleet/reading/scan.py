@@ -32,7 +32,7 @@ from sot_tui.fleet.values.registry_lock import (
     update_lock_state_from_inspection,
 )
 from sot_tui.fleet.values.terminals import RowSnapshot
-lazy from sot_tui.client import client as wire
+lazy from sot_tui.client import rpc
 lazy from sot_tui.comm.home import CommHome
 lazy from sot_tui.comm.registry import Registry
 lazy from sot_tui.fleet import open_questions, opened_mail, queue_file
@@ -283,14 +283,14 @@ def fetch_terminals_from_daemon(
     endpoint = endpoints.find_running_engine(home, environ)
     if not endpoint:
         return ()
-    caller = wire.build_client_identity(environ, host, "", home.path)
+    caller = rpc.build_client_identity(environ, host, "", home.path)
     # A daemon that does not know `tui.rows` still answers the protocol's own op, with fewer fields.
     for op, key, parse_row in (
         ("tui.rows", "rows", _parse_terminal),
         ("workspace.list", "workspaces", _parse_legacy_terminal),
     ):
-        answer = wire.send_request(home.clock, endpoint, caller, op, {}, ROWS_TIMEOUT_SECS)
-        if isinstance(answer, wire.NoResponse):
+        answer = rpc.send_request(home.clock, endpoint, caller, op, {}, ROWS_TIMEOUT_SECS)
+        if isinstance(answer, rpc.NoResponse):
             break
         with suppress(LookupError, TypeError, ValueError, AttributeError):
             return tuple(map(parse_row, answer.payload[key]))

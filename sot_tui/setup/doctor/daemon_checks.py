@@ -8,7 +8,7 @@ from sot_tui.base.clock import format_age
 from sot_tui.base.errors import SotError
 from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
-from sot_tui.client import client as wire, daemon_lock, endpoints, topology, versions
+from sot_tui.client import daemon_lock, endpoints, rpc, topology, versions
 from sot_tui.client.endpoints import SshEndpoint
 from sot_tui.client.topology import MachineTopology, NoRouteToMachine
 from sot_tui.comm import mounts
@@ -141,7 +141,7 @@ def assess_hosts_file(
 
 
 def assess_daemon(
-    endpoint: str, notes: Sequence[str], ping_error: wire.NoResponse | None = None, pid: str = ""
+    endpoint: str, notes: Sequence[str], ping_error: rpc.NoResponse | None = None, pid: str = ""
 ) -> DoctorFinding:
     """Report whether the local daemon answers. It is fine if no daemon runs, since local messages need none.
 
@@ -245,9 +245,9 @@ def _assess_link_to_hub(hub: str, status: LinkStatus, host: tuple[str, int]) -> 
         return warn("link", f"connecting to {hub}", "sot-tui doctor")
     retry = f"next try in {status.next_try_s} s" if status.next_try_s else "trying again now"
     fact = f"disconnected from {hub} for {age}: {status.why}; {retry}"
-    if status.why.startswith(wire.HELLO_REFUSED):
+    if status.why.startswith(rpc.HELLO_REFUSED):
         return fault("link", fact, f"ssh -- {quote_for_shell(hub)} sot-tui doctor")
-    target, bridge = wire.build_ssh_bridge_command(SshEndpoint(hub, ""), shared=())[-2:]
+    target, bridge = rpc.build_ssh_bridge_command(SshEndpoint(hub, ""), shared=())[-2:]
     return fault(
         "link", fact, f"ssh -o BatchMode=yes -- {quote_for_shell(target)} {quote_for_shell(f'{bridge} </dev/null')}"
     )

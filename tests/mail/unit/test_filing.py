@@ -81,7 +81,7 @@ def hub(mail, monkeypatch):
     monkeypatch.setattr(filer.topology, "is_hub", lambda *_: False)
     monkeypatch.setattr(mounts, "is_on_local_disk", lambda _: False)
     monkeypatch.setattr(filer.endpoints, "read_route_to_hub", lambda *_: hub.route)
-    monkeypatch.setattr(filer.wire, "send_request", send_request)
+    monkeypatch.setattr(filer.rpc, "send_request", send_request)
     return hub
 
 
@@ -104,7 +104,7 @@ async def test_forwarded_message_succeeds_only_on_the_hubs_ok_and_never_loops(ma
     for hub.reply, reason in (
         (SimpleNamespace(error_message="", payload={}), "neither ok"),
         (SimpleNamespace(error_message="it is full", error_code="full", payload={}), "it is full"),
-        (filer.wire.NoResponse("it is silent"), "it is silent"),
+        (filer.rpc.NoResponse("it is silent"), "it is silent"),
     ):
         assert reason in await deliver(mail)
     hub.route = filer.topology.NoRouteToMachine("it is broken")

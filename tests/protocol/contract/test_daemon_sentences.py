@@ -16,8 +16,8 @@ import pytest
 from sot_tui.base.clock import SystemClock, format_timestamp
 from sot_tui.base.disk import Disk
 from sot_tui.base.process_proof import SystemProcessInfo
-from sot_tui.client import client as wire
-from sot_tui.client.client import NOT_LISTENING
+from sot_tui.client import rpc
+from sot_tui.client.rpc import NOT_LISTENING
 from sot_tui.comm import inbox_lock, mounts
 from sot_tui.comm.home import CommHome
 from sot_tui.comm.inbox_lock import HeldInboxLock, LockMode
@@ -153,8 +153,8 @@ async def test_first_frame_that_is_not_a_hello_is_unauthenticated(one: InProcess
 
 
 def test_hello_recognises_a_comm_home_whose_path_has_non_text_bytes() -> None:
-    frame = wire.decode_frame(hello(host="atlas", comm_home="/home/latin\ufffd"))
-    assert isinstance(frame, wire.DaemonFrame)
+    frame = rpc.decode_frame(hello(host="atlas", comm_home="/home/latin\ufffd"))
+    assert isinstance(frame, rpc.DaemonFrame)
     assert isinstance(
         admission.HandshakeValidator("9.9", "atlas", "/home/latin\udcfc").validate(frame), admission.ClientHello
     )

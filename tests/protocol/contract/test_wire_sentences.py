@@ -11,8 +11,8 @@ import pytest
 from sot_tui.base.clock import SystemClock, format_timestamp
 from sot_tui.cli import dispatch
 from sot_tui.client import routes
-from sot_tui.client.client import NOT_LISTENING
 from sot_tui.client.routes import NO_DAEMON, NO_LOCK_HERE, SendFailure, SendSuccess
+from sot_tui.client.rpc import NOT_LISTENING
 from sot_tui.comm.home import CommHome
 from tests.support.mailbox import MACHINE_WITHOUT_ID, mail_home
 from tests.support.scripted_daemon import EVENT, MISMATCH, TWO_ACCOUNTS, ScriptedDaemon, line

@@ -9,10 +9,9 @@ from typing import Any
 
 import pytest
 
-from sot_tui.comm import registry_lock
+from sot_tui.comm import registry_lock, scratch
 from sot_tui.comm.home import CommHome
 from sot_tui.hooks import hook_events, turn_end
-from sot_tui.identity import scratch
 from tests.protocol.faults.disks import CountingDisk, CrashingDisk, FailingDisk, crashes, record_steps
 from tests.support.joined_session import KEY, MAIL, JoinedSession, MachineWithId
 

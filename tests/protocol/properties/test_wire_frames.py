@@ -6,8 +6,8 @@ from itertools import pairwise
 import pytest
 from hypothesis import given, strategies as st
 
-from sot_tui.client import client as wire
-from sot_tui.client.client import DaemonFrame
+from sot_tui.client import rpc
+from sot_tui.client.rpc import DaemonFrame
 from tests.system.fuzz.targets import read_frames
 
 pytestmark = pytest.mark.bytes
@@ -28,7 +28,7 @@ def cut(data: bytes, places: list[int]) -> list[bytes]:
 
 @given(payloads, st.text(max_size=10), st.integers(0, 2**53))
 def test_frame_is_one_line_of_compact_json_in_the_wire_order(payload: dict[str, object], op: str, number: int) -> None:
-    line = wire.encode_frame(number, "req", op, payload)
+    line = rpc.encode_frame(number, "req", op, payload)
     assert line.endswith(b"\n")
     assert line.count(b"\n") == 1
     found = json.loads(line)
@@ -48,6 +48,6 @@ def test_frames_split_anywhere_read_the_same_and_no_blob_is_taken_for_a_frame(
     expected = []
     for number, (payload, blob) in enumerate(wanted):
         said = payload if blob is None else {**payload, "blob": {"len": len(blob)}}
-        data += wire.encode_frame(number, "evt", f"op{number}", said) + (blob or b"")
+        data += rpc.encode_frame(number, "evt", f"op{number}", said) + (blob or b"")
         expected.append(DaemonFrame("evt", f"op{number}", said, number))
     assert read_frames(*cut(data, places)) == expected

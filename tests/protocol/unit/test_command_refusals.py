@@ -10,7 +10,7 @@ import pytest
 from sot_tui.base.errors import UnreadableError
 from sot_tui.cli.commands import send
 from sot_tui.cli.shared import console, paged_poll
-from sot_tui.client import client, endpoints, replying, routes
+from sot_tui.client import endpoints, replying, routes, rpc
 from sot_tui.comm import questions, registry, registry_lock
 from sot_tui.fleet import unopened_mail
 from sot_tui.identity import ancestry, entry_updates, join_isolation, operators, session_identity, turns
@@ -29,7 +29,7 @@ def sent(monkeypatch):
     monkeypatch.setattr(
         routes, "send_message", lambda *args, **_: recipients.append(args[3]) or routes.SendFailure("No")
     )
-    monkeypatch.setattr(client, "send_request", lambda *_: recipients.append("everybody"))
+    monkeypatch.setattr(rpc, "send_request", lambda *_: recipients.append("everybody"))
     monkeypatch.setattr(endpoints, "find_hub", lambda *_: SimpleNamespace(endpoint="stand-in", warnings=()))
     return recipients
 

@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from sot_tui.base.process_proof import ProcessRecord
-from sot_tui.client.client import NoResponse
 from sot_tui.client.links import ExpectedHubLinks, LinkStatus
+from sot_tui.client.rpc import NoResponse
 from sot_tui.client.topology import MachineConfig, MachineTopology, NoRouteToMachine
 from sot_tui.comm.home import CommHome, ensure_comm_home, find_non_private_paths
 from sot_tui.comm.lock_files import LockFileState

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from sot_tui.client import client as wire
+from sot_tui.client import rpc
 from sot_tui.client.topology import NoRouteToMachine
 from sot_tui.comm.home import CommHome
 from sot_tui.comm.lock_inspection import LockFileState
@@ -50,9 +50,9 @@ def test_name_with_shell_syntax_stays_one_word_in_advice():
         *machine_checks.assess_settings_file(ODD, ["odd"], there=True),
         *machine_checks.assess_snooze_file(ODD, "odd"),
         *daemon_checks.assess_hosts_file(ODD, "box", NoRouteToMachine("odd")),
-        daemon_checks.assess_daemon(f"unix:{ODD}", (), wire.NoResponse("", other_user=True)),
+        daemon_checks.assess_daemon(f"unix:{ODD}", (), rpc.NoResponse("", other_user=True)),
         daemon_checks.assess_hub_endpoint("", (), ODD, ODD),
-        *daemon_checks.assess_machine_links(link(), link(why=wire.HELLO_REFUSED), "", ""),
+        *daemon_checks.assess_machine_links(link(), link(why=rpc.HELLO_REFUSED), "", ""),
         *daemon_checks.assess_machine_links(link(hub=""), link(missing=[ODD]), "", ""),
     ]
     start = services.format_start_command(services.ServiceFile(services.ServiceManager.LAUNCHD, ODD, ""))

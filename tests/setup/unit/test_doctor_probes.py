@@ -9,7 +9,7 @@ import pytest
 from sot_tui.agents import claude, codex
 from sot_tui.base import processes
 from sot_tui.base.errors import RefusedError, SotError
-from sot_tui.client import client as wire
+from sot_tui.client import rpc
 from sot_tui.client.machines import daemon_connection, stored
 from sot_tui.comm import registry
 from sot_tui.comm.home import CommHome
@@ -116,14 +116,14 @@ def test_failure_of_the_machine_list_or_of_one_machine_is_reported(subject, monk
     ("endpoint", "answer", "error"),
     [
         ("ssh:far", None, "is used instead"),
-        ("unix:/s", wire.NoResponse("silent"), "silent"),
+        ("unix:/s", rpc.NoResponse("silent"), "silent"),
         ("unix:/s", SimpleNamespace(payload={}, error_message=""), "does not report its links"),
     ],
 )
 def test_links_are_unknown_if_the_local_daemon_does_not_report_them(subject, monkeypatch, endpoint, answer, error):
     monkeypatch.setattr(probes.links, "find_expected_hub_links", lambda *_: "hub")
     monkeypatch.setattr(probes.endpoints, "find_local_daemon", lambda *_: SimpleNamespace(endpoint=endpoint))
-    monkeypatch.setattr(wire, "send_request", lambda *_: answer or pytest.fail("another machine was asked"))
+    monkeypatch.setattr(rpc, "send_request", lambda *_: answer or pytest.fail("another machine was asked"))
     assert error in probes.query_machine_links(subject.home, "box").error
     assert bool(probes.ping_daemon(subject.home, "box", endpoint)) == (error == "silent")
 

@@ -16,7 +16,7 @@ from pathlib import Path
 import pytest
 
 from sot_tui.client import daemon_lock
-from sot_tui.client.client import NOT_LISTENING
+from sot_tui.client.rpc import NOT_LISTENING
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.daemon import foreground
 from tests.support.control_client import hello, request
@@ -618,7 +618,7 @@ def test_command_prints_its_usage_on_request_and_does_nothing_else(
 
 _ENDS_WHEN_IT_COLLECTS = """
 import gc, os, signal, sys, threading, time
-from sot_tui.client.client import NOT_LISTENING
+from sot_tui.client.rpc import NOT_LISTENING
 from sot_tui import sotd
 
 def watch():

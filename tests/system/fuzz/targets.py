@@ -13,7 +13,7 @@ from typing import NamedTuple
 from sot_tui.base import config, jsonline
 from sot_tui.base.disk import Disk
 from sot_tui.base.text import MAX_LINE_CHARS, UNSAFE_CODE_POINTS
-from sot_tui.client import client as wire, topology
+from sot_tui.client import rpc, topology
 from sot_tui.comm import cursor, frames, names, registry_json
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.control_socket.ops import admission
@@ -78,23 +78,23 @@ class ChunkedTransport:
         return ""
 
 
-def read_frames(*parts: bytes) -> list[wire.DaemonFrame]:
+def read_frames(*parts: bytes) -> list[rpc.DaemonFrame]:
     """Return the frames that the client parses from a connection that delivers these chunks."""
-    return list(wire._read_frames(JumpingClock(), ChunkedTransport(list(parts)), 2000.0))
+    return list(rpc._read_frames(JumpingClock(), ChunkedTransport(list(parts)), 2000.0))
 
 
-PING = wire.DaemonFrame("res", "ping", {"ok": True}, 1)
+PING = rpc.DaemonFrame("res", "ping", {"ok": True}, 1)
 
 
 def check_control_frames(data: bytes) -> None:
     """Parsing is independent of chunking, frames survive re-encoding, and a frame after garbage is read."""
-    data += b"\n" + wire.encode_frame(1, "res", "ping", {"ok": True})
+    data += b"\n" + rpc.encode_frame(1, "res", "ping", {"ok": True})
     parsed = read_frames(data)
     assert parsed[-1:] == [PING] or any(frame.blob_size for frame in parsed)
     assert read_frames(*(data[start : start + 7] for start in range(0, len(data), 7))) == parsed
     for frame in parsed:
         if frame.number >= 0:
-            assert wire.decode_frame(wire.encode_frame(frame.number, frame.kind, frame.op, frame.payload)[:-1]) == frame
+            assert rpc.decode_frame(rpc.encode_frame(frame.number, frame.kind, frame.op, frame.payload)[:-1]) == frame
         verdict = admission.parse_hello(frame)
         if isinstance(verdict, admission.HandshakeRejection):
             assert_safe_to_show(verdict.message)

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from hypothesis import given, strategies as st
 
-from sot_tui.client import client as wire
+from sot_tui.client import rpc
 from sot_tui.client.endpoints import SshEndpoint
 from sot_tui.git import worktrees
 from tests.support.e2e.cli_sandbox import CliSandbox
@@ -70,7 +70,7 @@ def test_bridge_command_finds_sotd_in_any_login_shell(shell):
     sotd.parent.mkdir(parents=True)
     sotd.write_text('#!/bin/sh\necho "$@"; cat\n')
     sotd.chmod(0o755)
-    command = wire.build_ssh_bridge_command(SshEndpoint("hub", "desk"), shared=())[-1]
+    command = rpc.build_ssh_bridge_command(SshEndpoint("hub", "desk"), shared=())[-1]
     words = [require_program(shell), "-c", command]
     out = subprocess.check_output(words, env={"HOME": str(home), "PATH": SYSTEM_PATH}, input=b"hello")
     assert out == b"stdio-bridge --host desk\nhello"

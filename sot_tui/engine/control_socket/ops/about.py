@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from msgspec.structs import asdict
 
 from sot_tui.base import paths
-from sot_tui.client.client import PROTOCOL
+from sot_tui.client.rpc import PROTOCOL
 from sot_tui.engine.control_socket.ops.admission import ClientRole
 from sot_tui.engine.control_socket.ops.request import InvalidRequestPayload, OpContext, OpReply, OpRequest
 from sot_tui.engine.terminals.capsule.capsule_protocol import PROTOCOL_VERSION

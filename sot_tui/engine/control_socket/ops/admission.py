@@ -12,8 +12,8 @@ from typing import Any
 
 from sot_tui.base import about
 from sot_tui.client import versions
-from sot_tui.client.client import PROTOCOL, DaemonFrame, format_payload_for_error
 from sot_tui.client.machines import releases
+from sot_tui.client.rpc import PROTOCOL, DaemonFrame, format_payload_for_error
 from sot_tui.comm import frames
 
 TEXT_LIMIT = 1024

@@ -13,7 +13,7 @@ from contextlib import suppress
 from typing import Protocol
 
 from sot_tui.base.records import Record
-from sot_tui.client import client as wire
+from sot_tui.client import rpc
 from sot_tui.engine.control_socket.ops.admission import ClientHello, ClientRole
 from sot_tui.fleet.values.fleet import Fleet
 
@@ -108,7 +108,7 @@ class PeerConnection:
 
     # -- reading -------------------------------------------------------------------------------------------------------
 
-    async def read_frame(self, *, skip_banner: bool = False) -> wire.DaemonFrame | None:
+    async def read_frame(self, *, skip_banner: bool = False) -> rpc.DaemonFrame | None:
         """Return the next frame, or None at EOF. Raises ConnectionDropped for a line that is not a frame.
 
         With `skip_banner`, lines that are not frames are skipped, since a login may print text before the first frame.
@@ -117,7 +117,7 @@ class PeerConnection:
             line = await self._read_line()
             if line is None:
                 return None
-            frame = wire.decode_frame(line)
+            frame = rpc.decode_frame(line)
             if frame is not None and frame.number >= 0 and frame.kind in {"req", "res", "evt"}:
                 return frame
             if not skip_banner:
@@ -132,7 +132,7 @@ class PeerConnection:
                 raise ConnectionDropped("it ended within a frame") from error
             return None
         except asyncio.LimitOverrunError as error:
-            raise ConnectionDropped(f"a line is longer than {wire.FRAME_LIMIT} bytes") from error
+            raise ConnectionDropped(f"a line is longer than {rpc.FRAME_LIMIT} bytes") from error
         except OSError as error:
             raise ConnectionDropped("") from error
 

@@ -13,7 +13,7 @@ from sot_tui.fleet import notice_policy
 from sot_tui.fleet.queries import agent_names, turn_progress
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.user_marks import UserPreferencesFile
-from sot_tui.identity import session_identity as identity
+from sot_tui.identity import session_identity
 from sot_tui.spawn import spawning, start_defaults
 
 
@@ -56,7 +56,7 @@ def _build_project_info_reply(context: OpContext, typed: str) -> OpReply:
     refusal = start_checks.check_folder_path_valid(folder)
     if refusal:
         return build_error_reply(refusal.code, f"{context.host}: {refusal.message}")
-    project = identity.find_project(context.home, {}, folder)
+    project = session_identity.find_project(context.home, {}, folder)
     return OpReply(
         {
             "root": project.root,

@@ -13,7 +13,7 @@ import math
 from contextlib import suppress
 
 from sot_tui.base import paths, peers
-from sot_tui.client import client as wire
+from sot_tui.client import rpc
 from sot_tui.comm import names
 from sot_tui.engine.client import TerminalUnavailable
 from sot_tui.engine.control_socket.ops import window_ops
@@ -104,7 +104,7 @@ class TerminalRelay:
             await self._send_event({"data": decoder.decode(line[start : start + _CHUNK_BYTES])})
 
     async def _send_event(self, fields: dict[str, object]) -> None:
-        await self._peer.send(wire.encode_frame(0, "evt", "tui.terminal", {"channel": self._channel, **fields}))
+        await self._peer.send(rpc.encode_frame(0, "evt", "tui.terminal", {"channel": self._channel, **fields}))
 
     async def _request_changed_screens(self) -> None:
         """Ask the capsule for each changed screen on the client's behalf, as fast as the client acknowledges them."""

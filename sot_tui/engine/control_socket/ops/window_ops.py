@@ -18,7 +18,7 @@ from typing import Any, cast
 from sot_tui.agents.channels.request_form import list_or_empty
 from sot_tui.base import json_values, processes
 from sot_tui.base.text import sanitize_line
-from sot_tui.client import client as wire
+from sot_tui.client import rpc
 from sot_tui.client.local_engine import NOT_A_PERSON
 from sot_tui.engine.client import (
     COMMANDS,
@@ -82,7 +82,7 @@ async def get_current_fleet(context: OpContext, request: OpRequest) -> OpReply:
     text = await context.in_thread(_encode_fleet_delta, Fleet(), context.client.fleet)
     *earlier, last = [text[start : start + PART_CHARS] for start in range(0, len(text), PART_CHARS)]
     for part in earlier:
-        await request.peer.send(wire.encode_frame(0, "evt", request.op, {"json": part}))
+        await request.peer.send(rpc.encode_frame(0, "evt", request.op, {"json": part}))
     return OpReply({"json": last})
 
 
@@ -359,7 +359,7 @@ async def _push_fleet_changes(context: OpContext, peer: PeerConnection) -> None:
                 end = start + PART_CHARS
                 # The time marks the last part, and tells the window how far the two clocks differ.
                 last = {"now": round(context.client.now(), 3)} if end >= len(text) else {}
-                await peer.send(wire.encode_frame(0, "evt", "tui.delta", {"json": text[start:end], **last}))
+                await peer.send(rpc.encode_frame(0, "evt", "tui.delta", {"json": text[start:end], **last}))
             sent = newest
             await asyncio.sleep(PUSH_PAUSE_SECS)
             await wait_for_event(changed, heartbeat)

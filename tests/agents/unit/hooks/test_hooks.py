@@ -7,10 +7,10 @@ from typing import Any
 import pytest
 
 from sot_tui.base.clock import Timestamp
-from sot_tui.comm import facts
+from sot_tui.comm import facts, scratch
 from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.hooks import heartbeat, hook_events, task_briefing
-from sot_tui.identity import joining, scratch, start, turns
+from sot_tui.identity import joining, start, turns
 from sot_tui.identity.entry_updates import StatusUpdate, apply_status_updates
 from sot_tui.identity.joining import JoinRequest
 from tests.support.fake_session import NOW, FakeSession

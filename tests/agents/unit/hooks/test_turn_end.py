@@ -7,10 +7,10 @@ from pathlib import Path
 import pytest
 
 from sot_tui.base.disk import Disk
-from sot_tui.comm import questions, registry
+from sot_tui.comm import questions, registry, scratch
 from sot_tui.hooks import hook_events, stop_feedback, turn_end
 from sot_tui.hooks.hook_input import HookInput
-from sot_tui.identity import scratch, turns
+from sot_tui.identity import turns
 from tests.support.joined_session import KEY, MAIL, JoinedSession
 from tests.support.state_scene import scene
 

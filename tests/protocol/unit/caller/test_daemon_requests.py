@@ -4,7 +4,7 @@ import pytest
 
 from sot_tui.base import processes
 from sot_tui.base.program import NO_PROGRAMS_VARIABLE
-from sot_tui.client import client as wire, hook_to_engine, local_engine
+from sot_tui.client import hook_to_engine, local_engine, rpc
 from sot_tui.engine.daemon import hosting
 from sot_tui.identity import rows, user_check
 from sot_tui.spawn import spawning, start_defaults
@@ -28,19 +28,17 @@ class Daemon(dict):
             }
         )
         self.requests = {}
-        self.settings = rows.DaemonRequestSettings(
-            session.home, "unix:/nonexistent", wire.ClientIdentity("", "", ""), 1
-        )
+        self.settings = rows.DaemonRequestSettings(session.home, "unix:/nonexistent", rpc.ClientIdentity("", "", ""), 1)
 
     def send_request(self, _clock, _endpoint, _caller, op, payload, _timeout):
         self.requests[op] = payload
-        return wire.DaemonResponse(self.get(op, {}))
+        return rpc.DaemonResponse(self.get(op, {}))
 
 
 @pytest.fixture
 def daemon(session, monkeypatch):
     daemon = Daemon(session)
-    monkeypatch.setattr(wire, "send_request", daemon.send_request)
+    monkeypatch.setattr(rpc, "send_request", daemon.send_request)
     monkeypatch.setattr(user_check, "explain_why_caller_is_not_user", lambda *_: "it runs below claude")
     session.environ |= {"SOT_SPAWN_ENDPOINT": daemon.settings.endpoint, spawning.START_TIMEOUT_VARIABLE: "0"}
     return daemon
@@ -85,8 +83,8 @@ def test_reply_that_does_not_confirm_the_request_is_not_a_success(daemon):
 
 def test_request_from_a_command_that_left_the_sandbox_starts_no_ssh(session, monkeypatch):
     monkeypatch.setenv(NO_PROGRAMS_VARIABLE, "1")
-    monkeypatch.setattr(wire, "_SshTransport", None)
-    assert wire.send_request(session.home.clock, "ssh:atlas", wire.ClientIdentity("", "", ""), "ping", {}, 1).unsent
+    monkeypatch.setattr(rpc, "_SshTransport", None)
+    assert rpc.send_request(session.home.clock, "ssh:atlas", rpc.ClientIdentity("", "", ""), "ping", {}, 1).unsent
 
 
 def test_outcome_of_a_removal_is_unknown_if_the_reply_names_no_terminal(daemon):

@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 from sot_tui.base.disk import Disk
+from sot_tui.comm import scratch
 from sot_tui.comm.home import CommHome
-from sot_tui.identity import scratch
 
 
 class Full(Disk):

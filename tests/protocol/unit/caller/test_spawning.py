@@ -8,7 +8,7 @@ import pytest
 
 from sot_tui.agents import catalog
 from sot_tui.base import paths
-from sot_tui.client import client as wire
+from sot_tui.client import rpc
 from sot_tui.comm import registry
 from sot_tui.identity import rows, self_files, user_check
 from sot_tui.identity.handle_owners import AddressOwnerLookup
@@ -34,18 +34,18 @@ class Daemon:
             "workspace.create": {"workspace_id": "new"},
         }
         self.requests = []
-        self.settings = rows.DaemonRequestSettings(home, f"unix:{home.path}/sock", wire.ClientIdentity("", "", ""), 1)
+        self.settings = rows.DaemonRequestSettings(home, f"unix:{home.path}/sock", rpc.ClientIdentity("", "", ""), 1)
 
     def send_request(self, _clock, _endpoint, _caller, op, payload, _timeout):
         self.requests.append((op, payload))
         assert len(self.requests) < 20, "the client does not give up"
-        return wire.DaemonResponse(self.replies.get(op, {}))
+        return rpc.DaemonResponse(self.replies.get(op, {}))
 
 
 @pytest.fixture
 def daemon(session, monkeypatch):
     daemon = Daemon(session.home)
-    monkeypatch.setattr(wire, "send_request", daemon.send_request)
+    monkeypatch.setattr(rpc, "send_request", daemon.send_request)
     monkeypatch.setattr(user_check, "explain_why_caller_is_not_user", lambda *_: "")
     session.environ |= {"SOT_SPAWN_ENDPOINT": daemon.settings.endpoint, spawning.START_TIMEOUT_VARIABLE: "2"}
     return daemon

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from sot_tui.client import bridge
-from sot_tui.client.client import NOT_LISTENING
+from sot_tui.client.rpc import NOT_LISTENING
 from sot_tui.comm.home import CommHome
 
 MUCH = bytes(range(256)) * 8192

@@ -10,7 +10,7 @@ import pytest
 
 from sot_tui.base import peers
 from sot_tui.base.errors import RefusedError
-from sot_tui.client import client as wire
+from sot_tui.client import rpc
 from sot_tui.engine.control_socket import listener, server
 from sot_tui.engine.control_socket.ops.admission import ClientHello, HandshakeValidator
 from sot_tui.engine.control_socket.ops.request import OpReply
@@ -25,7 +25,7 @@ pytestmark = pytest.mark.guard
 
 def test_hello_tells_a_dashboard_that_is_too_old_to_reopen():
     def validate(**fields):
-        frame = wire.decode_frame(hello(client_id="sot-tui", name="dashboard-1", **fields))
+        frame = rpc.decode_frame(hello(client_id="sot-tui", name="dashboard-1", **fields))
         return HandshakeValidator("9.9", "atlas", "/comm").validate(frame)
 
     assert isinstance(validate(app_version="9.9"), ClientHello)

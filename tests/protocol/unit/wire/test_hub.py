@@ -10,7 +10,7 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 
 from sot_tui.base import paths
-from sot_tui.client import client as wire, links
+from sot_tui.client import links, rpc
 from sot_tui.engine.mail import hub
 from sot_tui.engine.mail.filer import DeliveryRequest, InboxDeliverer, InboxDeliveryFailure, InboxDeliverySuccess
 from sot_tui.engine.mail.hub_link import HubLink
@@ -38,7 +38,7 @@ class LinkedMachine:
         self.offers = asyncio.Queue()
 
     def send(self, data):
-        self.offers.put_nowait(wire.decode_frame(data))
+        self.offers.put_nowait(rpc.decode_frame(data))
         sent = asyncio.get_running_loop().create_future()
         sent.set_result(True)
         return sent
@@ -77,7 +77,7 @@ async def test_waiting_offer_is_not_sent_if_its_link_is_lost(mail_hub, monkeypat
 async def run_link_until_it_fails(home, monkeypatch, frames):
     """Run the link to a hub that sends `frames`. Return the reason for its end, and whether it was ever up."""
     command = ["sh", "-c", FAKE_SSH, "sh", frames.decode(), f"{home.path}/response"]
-    monkeypatch.setattr(wire, "build_ssh_bridge_command", lambda *_, **__: command)
+    monkeypatch.setattr(rpc, "build_ssh_bridge_command", lambda *_, **__: command)
     failures = asyncio.Queue()
     connected = Mock()
     link = HubLink(home, os.environ, "atlas", Mock(), failures.put_nowait)

@@ -13,9 +13,9 @@ import pytest
 from sot_tui.base import processes
 from sot_tui.base.clock import SystemClock
 from sot_tui.base.errors import UsageError
-from sot_tui.client import client as wire
-from sot_tui.client.client import NOT_LISTENING, ClientIdentity, DaemonResponse, NoResponse
+from sot_tui.client import rpc
 from sot_tui.client.endpoints import SshEndpoint
+from sot_tui.client.rpc import NOT_LISTENING, ClientIdentity, DaemonResponse, NoResponse
 from sot_tui.engine.control_socket import listener
 from tests.protocol.unit.wire.stand_ins import home
 from tests.support.fake_system import JumpingClock
@@ -38,13 +38,13 @@ def peer(comm_home: Path) -> Iterator[ScriptedDaemon]:
 
 
 def ask(peer: ScriptedDaemon, op: str = "ping", seconds: float = 60.0) -> DaemonResponse | NoResponse:
-    return wire.send_request(SystemClock(), peer.endpoint, ME, op, {}, seconds)
+    return rpc.send_request(SystemClock(), peer.endpoint, ME, op, {}, seconds)
 
 
 def test_hello_and_request_are_sent_in_one_burst_and_both_have_id_1(peer: ScriptedDaemon) -> None:
     payload = {"from": "web-desk", "to": "api-atlas", "text": "grün \x7f\n", "broadcast": False}
     peer.answers["comm.file"] = OK
-    assert wire.send_request(SystemClock(), peer.endpoint, ME, "comm.file", payload, 60.0) == DaemonResponse(OK)
+    assert rpc.send_request(SystemClock(), peer.endpoint, ME, "comm.file", payload, 60.0) == DaemonResponse(OK)
     hello = (
         '{"v":1,"id":1,"kind":"req","op":"hello","payload":{"client_id":"sot-comm","last_seen_revision":0,'
         f'"protocol":3,"app_version":"comm","host":"atlas","os_user":"uid:{os.geteuid()}","role":"cli",'
@@ -58,7 +58,7 @@ def test_hello_and_request_are_sent_in_one_burst_and_both_have_id_1(peer: Script
 
 
 def test_encode_replaces_invalid_text() -> None:
-    encoded = wire.encode_frame(1, "req", "x", {"t": "a\ud800b\udcff"})
+    encoded = rpc.encode_frame(1, "req", "x", {"t": "a\ud800b\udcff"})
     assert json.loads(encoded)["payload"]["t"].strip("ab\ufffd") == ""
 
 
@@ -150,33 +150,33 @@ def test_half_an_answer_counts_as_no_answer(peer: ScriptedDaemon) -> None:
 
 
 def test_reading_stops_at_a_line_that_does_not_end_within_the_limit(peer: ScriptedDaemon) -> None:
-    peer.between_replies = b"x" * (wire.FRAME_LIMIT + 1) + b"\n"
+    peer.between_replies = b"x" * (rpc.FRAME_LIMIT + 1) + b"\n"
     assert ask(peer) == NoResponse(f"the daemon did not answer at {peer.endpoint}")
 
 
 def test_request_longer_than_a_frame_is_never_sent(peer: ScriptedDaemon) -> None:
-    found = wire.send_request(SystemClock(), peer.endpoint, ME, "comm.file", {"text": "x" * wire.FRAME_LIMIT}, 60.0)
-    length = wire.FRAME_LIMIT + len('{"v":1,"id":1,"kind":"req","op":"comm.file","payload":{"text":""}}')
+    found = rpc.send_request(SystemClock(), peer.endpoint, ME, "comm.file", {"text": "x" * rpc.FRAME_LIMIT}, 60.0)
+    length = rpc.FRAME_LIMIT + len('{"v":1,"id":1,"kind":"req","op":"comm.file","payload":{"text":""}}')
     assert found == NoResponse(f"frame envelope is {length} bytes; cap is 1048576", unsent=True)
     assert not peer.received_bytes
 
 
 def test_request_as_long_as_a_frame_is_answered(peer: ScriptedDaemon) -> None:
-    room = wire.FRAME_LIMIT - len(wire.encode_frame(1, "req", "ping", {"text": ""})) + 1
-    assert wire.send_request(SystemClock(), peer.endpoint, ME, "ping", {"text": "x" * room}, 60.0) == DaemonResponse(OK)
-    assert len(peer.received_bytes[0].splitlines()[1]) == wire.FRAME_LIMIT
+    room = rpc.FRAME_LIMIT - len(rpc.encode_frame(1, "req", "ping", {"text": ""})) + 1
+    assert rpc.send_request(SystemClock(), peer.endpoint, ME, "ping", {"text": "x" * room}, 60.0) == DaemonResponse(OK)
+    assert len(peer.received_bytes[0].splitlines()[1]) == rpc.FRAME_LIMIT
 
 
 def test_request_says_where_and_why_if_nobody_listens(comm_home: Path) -> None:
     path = comm_home.parent / "d.sock"
-    gone = wire.send_request(SystemClock(), f"unix:{path}", ME, "ping", {}, 60.0)
+    gone = rpc.send_request(SystemClock(), f"unix:{path}", ME, "ping", {}, 60.0)
     why = f"the daemon did not answer at unix:{path}: {path}"
     assert gone == NoResponse(f"{why}: {NOT_LISTENING}", unsent=True)
     with socket.socket(socket.AF_UNIX) as dead:
         dead.bind(str(path))
-    refused = wire.send_request(SystemClock(), f"unix:{path}", ME, "ping", {}, 60.0)
+    refused = rpc.send_request(SystemClock(), f"unix:{path}", ME, "ping", {}, 60.0)
     assert refused == NoResponse(f"{why}: {NOT_LISTENING}", unsent=True)
-    long = wire.send_request(SystemClock(), f"unix:/{'x' * 200}", ME, "ping", {}, 60.0)
+    long = rpc.send_request(SystemClock(), f"unix:/{'x' * 200}", ME, "ping", {}, 60.0)
     assert isinstance(long, NoResponse)
     assert "too long" in long.reason
 
@@ -201,11 +201,11 @@ def test_request_waits_for_room_in_a_full_queue_only_until_its_timeout(comm_home
         listener.bind(str(path))
         listener.listen(0)
         other.connect(str(path))
-        full = wire.send_request(SystemClock(), f"unix:{path}", ME, "ping", {}, SOON_S)
+        full = rpc.send_request(SystemClock(), f"unix:{path}", ME, "ping", {}, SOON_S)
         assert isinstance(full, NoResponse)
         assert full.unsent
         clock = Emptying()
-        sent = wire.send_request(clock, f"unix:{path}", ME, "ping", {}, SOON_S)
+        sent = rpc.send_request(clock, f"unix:{path}", ME, "ping", {}, SOON_S)
         assert isinstance(sent, NoResponse)
         assert (sent.unsent, clock.waits) == (False, 3)
 
@@ -225,7 +225,7 @@ def test_no_byte_is_sent_if_another_account_listens(peer: ScriptedDaemon, monkey
 
 @pytest.mark.parametrize("endpoint", ["tcp:1.2.3.4:9", "pipe:x", "", "unix:relative", "ssh:-oProxyCommand=x"])
 def test_nobody_is_asked_if_the_endpoint_cannot_be_dialled(endpoint: str) -> None:
-    found = wire.send_request(SystemClock(), endpoint, ME, "ping", {}, 60.0)
+    found = rpc.send_request(SystemClock(), endpoint, ME, "ping", {}, 60.0)
     assert found == NoResponse(f"the daemon did not answer at {endpoint}: this version cannot dial it", unsent=True)
 
 
@@ -234,32 +234,32 @@ def test_nobody_is_asked_if_the_endpoint_cannot_be_dialled(endpoint: str) -> Non
     [({}, 10.0), ({"SEND_TIMEOUT": "3"}, 3.0), ({"SOT_SEND_TIMEOUT": "4", "SEND_TIMEOUT": "3"}, 4.0)],
 )
 def test_variable_sets_the_request_timeout(said: dict[str, str], seconds: float) -> None:
-    assert wire.read_response_timeout(said) == seconds
+    assert rpc.read_response_timeout(said) == seconds
     with pytest.raises(UsageError, match="SOT_SEND_TIMEOUT"):
-        wire.read_response_timeout({"SOT_SEND_TIMEOUT": "soon"})
+        rpc.read_response_timeout({"SOT_SEND_TIMEOUT": "soon"})
 
 
 @pytest.mark.parametrize(("environ", "role"), [({}, "cli"), ({"SOT_WORKSPACE": "api"}, "agent")])
 def test_caller_in_a_row_identifies_as_an_agent(environ: dict[str, str], role: str) -> None:
-    assert wire.build_client_identity(environ, "atlas", "h") == ClientIdentity("atlas", "h", role)
+    assert rpc.build_client_identity(environ, "atlas", "h") == ClientIdentity("atlas", "h", role)
 
 
 # -- over ssh ---------------------------------------------------------------------------------------------------------
 
 
 def test_bridge_command_matches_the_wire_specification() -> None:
-    command = wire.build_ssh_bridge_command(SshEndpoint("hub", ""), shared=())
+    command = rpc.build_ssh_bridge_command(SshEndpoint("hub", ""), shared=())
     options = "ssh -T -o BatchMode=yes -o ServerAliveInterval=15 -o ServerAliveCountMax=3"
     assert " ".join(command[:8]) == options
     assert command[8:10] == ["--", "hub"], "no name of a box is read as an option"
     assert command[10].endswith(" sh sotd stdio-bridge")
-    assert wire.build_ssh_bridge_command(SshEndpoint("hub", "desk"), shared=("-o", "X"))[8:12] == [
+    assert rpc.build_ssh_bridge_command(SshEndpoint("hub", "desk"), shared=("-o", "X"))[8:12] == [
         "-o",
         "X",
         "--",
         "hub",
     ]
-    assert wire.build_ssh_bridge_command(SshEndpoint("hub", "desk"), shared=())[10].endswith(
+    assert rpc.build_ssh_bridge_command(SshEndpoint("hub", "desk"), shared=())[10].endswith(
         " sh sotd stdio-bridge --host desk"
     )
 
@@ -304,21 +304,21 @@ def test_answer_comes_over_ssh_and_its_stderr_is_not_read(
 ) -> None:
     monkeypatch.setenv("PEER", str(peer.path))
     peer.answers["ping"] = {"ok": True, "text": "x" * 300_000}
-    found = wire.send_request(SystemClock(), "ssh:hub/desk", ME, "ping", {"text": "y" * 300_000}, 30.0)
+    found = rpc.send_request(SystemClock(), "ssh:hub/desk", ME, "ping", {"text": "y" * 300_000}, 30.0)
     assert isinstance(found, DaemonResponse)
     assert ssh.read_text().endswith("sotd stdio-bridge --host desk")
     assert f"ControlPath={os.environ['XDG_RUNTIME_DIR']}/sot-comm-ssh-%C" in ssh.read_text()
 
 
-@pytest.mark.shorten(wire, RESPONSE_TIMEOUT_SECS=0.1)
+@pytest.mark.shorten(rpc, RESPONSE_TIMEOUT_SECS=0.1)
 def test_ssh_is_run_without_sharing_if_reading_its_config_hangs(ssh: Path) -> None:
     ssh.with_name("ssh").write_text(BRIDGE.replace("sys.exit(0)", "select.select([], [], [], 60); sys.exit(0)", 1))
-    wire.send_request(SystemClock(), "ssh:hub", ME, "ping", {}, 30.0)
+    rpc.send_request(SystemClock(), "ssh:hub", ME, "ping", {}, 30.0)
     assert "ControlPath" not in ssh.read_text()
 
 
 def test_stderr_of_ssh_is_added_to_the_reason_if_no_answer_comes(ssh: Path) -> None:
-    found = wire.send_request(SystemClock(), "ssh:hub", ME, "ping", {}, 30.0)
+    found = rpc.send_request(SystemClock(), "ssh:hub", ME, "ping", {}, 30.0)
     assert found == NoResponse("the daemon did not answer at ssh:hub: ssh: a word about nothing")
     assert ssh.exists()
 
@@ -326,14 +326,14 @@ def test_stderr_of_ssh_is_added_to_the_reason_if_no_answer_comes(ssh: Path) -> N
 @pytest.mark.usefixtures("ssh")
 def test_request_times_out_if_ssh_reads_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PEER", "")
-    found = wire.send_request(SystemClock(), "ssh:hub", ME, "ping", {"text": "y" * 300_000}, 0.5)
+    found = rpc.send_request(SystemClock(), "ssh:hub", ME, "ping", {"text": "y" * 300_000}, 0.5)
     assert isinstance(found, NoResponse)
     assert found.reason.startswith("the daemon did not answer at ssh:hub")
 
 
 def test_request_reports_a_missing_ssh(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setenv("PATH", str(tmp_path))
-    found = wire.send_request(SystemClock(), "ssh:hub", ME, "ping", {}, 30.0)
+    found = rpc.send_request(SystemClock(), "ssh:hub", ME, "ping", {}, 30.0)
     assert found == NoResponse(
         "the daemon did not answer at ssh:hub: ssh could not be started: No such file or directory", unsent=True
     )
@@ -343,31 +343,31 @@ def test_request_reports_a_missing_ssh(monkeypatch: pytest.MonkeyPatch, tmp_path
 
 
 def test_encode_includes_a_revision_only_if_there_is_one() -> None:
-    assert wire.encode_frame(1, "evt", "x", {}, 0) == b'{"v":1,"id":1,"kind":"evt","op":"x","rev":0,"payload":{}}\n'
-    assert wire.encode_frame(1, "evt", "x", {}) == b'{"v":1,"id":1,"kind":"evt","op":"x","payload":{}}\n'
+    assert rpc.encode_frame(1, "evt", "x", {}, 0) == b'{"v":1,"id":1,"kind":"evt","op":"x","rev":0,"payload":{}}\n'
+    assert rpc.encode_frame(1, "evt", "x", {}) == b'{"v":1,"id":1,"kind":"evt","op":"x","payload":{}}\n'
 
 
 @pytest.mark.parametrize(
     ("number", "read"), [("0", 0), (str(2**64 - 1), 2**64 - 1), (str(2**64), -1), ("-1", -1), ("true", -1), ("1.0", -1)]
 )
 def test_decode_accepts_only_a_64_bit_request_number(number: str, read: int) -> None:
-    frame = wire.decode_frame(f'{{"v":1,"id":{number},"kind":"req","op":"x","payload":{{}}}}'.encode())
+    frame = rpc.decode_frame(f'{{"v":1,"id":{number},"kind":"req","op":"x","payload":{{}}}}'.encode())
     assert frame is not None
     assert frame.number == read
 
 
 @pytest.mark.parametrize(("length", "bytes_"), [(7, 7), (1, 1), (0, 0), (-1, 0), (True, 0), ("7", 0), (None, 0)])
 def test_length_of_a_blob_after_a_frame_is_a_whole_number_of_bytes(length: object, bytes_: int) -> None:
-    assert wire.DaemonFrame("evt", "x", {"blob": {"len": length}}).blob_size == bytes_
+    assert rpc.DaemonFrame("evt", "x", {"blob": {"len": length}}).blob_size == bytes_
 
 
 def test_hello_names_the_comm_home_only_to_this_machines_daemon(peer: ScriptedDaemon) -> None:
     """Another box's daemon has another comm home, by another path or by the same."""
     me = ME.replace(comm_home="/h/comm")
-    assert wire.send_request(SystemClock(), peer.endpoint, me, "ping", {}, 60.0) == DaemonResponse(OK)
+    assert rpc.send_request(SystemClock(), peer.endpoint, me, "ping", {}, 60.0) == DaemonResponse(OK)
     assert b'"comm_home":"/h/comm"' in peer.received_bytes[0]
-    assert b"comm_home" not in wire.encode_hello(ME)
-    assert b"comm_home" not in wire._encode_hello_for_endpoint(me, "ssh:hub")
+    assert b"comm_home" not in rpc.encode_hello(ME)
+    assert b"comm_home" not in rpc._encode_hello_for_endpoint(me, "ssh:hub")
 
 
 class Given:
@@ -390,22 +390,22 @@ class Given:
 @pytest.mark.parametrize(("longer", "frames"), [(0, 2), (1, 0)])
 def test_line_of_the_maximum_length_is_a_frame_and_a_longer_one_ends_the_stream(longer: int, frames: int) -> None:
     """A frame may be up to 1 MiB long, excluding its newline (docs/reference/socket.md)."""
-    bare = len(wire.encode_frame(1, "res", "x", {"t": ""})) - 1
-    long = wire.encode_frame(1, "res", "x", {"t": "y" * (wire.FRAME_LIMIT - bare + longer)})
-    got = wire._read_frames(SystemClock(), Given(long, line("res", "ping", OK)), SystemClock().monotonic() + 60)
+    bare = len(rpc.encode_frame(1, "res", "x", {"t": ""})) - 1
+    long = rpc.encode_frame(1, "res", "x", {"t": "y" * (rpc.FRAME_LIMIT - bare + longer)})
+    got = rpc._read_frames(SystemClock(), Given(long, line("res", "ping", OK)), SystemClock().monotonic() + 60)
     assert len(list(got)) == frames
 
 
 def test_payload_is_shown_whole_up_to_the_quote_limit_and_cut_beyond_it() -> None:
-    assert wire.format_payload_for_error("x" * 198) == '"' + "x" * 198 + '"'
-    assert wire.format_payload_for_error("x" * 199) == '"' + "x" * 199 + "…"
+    assert rpc.format_payload_for_error("x" * 198) == '"' + "x" * 198 + '"'
+    assert rpc.format_payload_for_error("x" * 199) == '"' + "x" * 199 + "…"
 
 
 def test_socket_send_and_receive_each_respect_their_timeout() -> None:
     here, there = socket.socketpair()
     with here, there:
         here.settimeout(60)
-        way = wire._SocketTransport(here)
+        way = rpc._SocketTransport(here)
         way.send(b"x", 5.0)
         assert here.gettimeout() == 5.0
         there.sendall(b"y")
@@ -422,14 +422,14 @@ def test_connect_stops_waiting_for_a_full_queue_after_the_timeout(comm_home: Pat
         listener.bind(str(path))
         listener.listen(0)
         other.connect(str(path))
-        assert isinstance(wire.connect_unix_socket(clock, str(path), clock.monotonic()), NoResponse)
+        assert isinstance(rpc.connect_unix_socket(clock, str(path), clock.monotonic()), NoResponse)
         assert clock.slept == []
 
 
 def test_silent_bridge_is_waited_for_only_until_the_timeout(ssh: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     ssh.parent.joinpath("ssh").write_text("#!/bin/sh\nexec sleep 5\n")
     monkeypatch.delenv("XDG_RUNTIME_DIR")
-    bridge = wire._SshTransport(SystemClock(), SshEndpoint("hub", ""))
+    bridge = rpc._SshTransport(SystemClock(), SshEndpoint("hub", ""))
     try:
         with pytest.raises(TimeoutError):
             bridge.receive(0.01)
@@ -438,14 +438,14 @@ def test_silent_bridge_is_waited_for_only_until_the_timeout(ssh: Path, monkeypat
 
 
 def ping(peer):
-    return wire.send_request(JumpingClock(), peer.endpoint, wire.ClientIdentity("box", "", "cli"), "ping", {}, 60)
+    return rpc.send_request(JumpingClock(), peer.endpoint, rpc.ClientIdentity("box", "", "cli"), "ping", {}, 60)
 
 
 @pytest.mark.guard
 def test_earlier_event_with_the_same_name_is_not_taken_for_the_response(private_folder):
     with ScriptedDaemon(private_folder / "sock", {"ping": {"error": "no"}}) as peer:
         peer.between_replies = line("evt", "ping", {"ok": True})
-        assert wire.describe_response_error(ping(peer)) == "no"
+        assert rpc.describe_response_error(ping(peer)) == "no"
 
 
 @pytest.mark.guard
@@ -453,8 +453,8 @@ def test_request_to_a_suspended_daemon_is_not_left_to_run_later(home, monkeypatc
     monkeypatch.setattr(processes, "is_stopped_by_signal", lambda _: True)
     bound = listener.open_control_socket(home, path := f"{home.path}/sock")
     try:
-        identity = wire.ClientIdentity("box", "", "cli")
-        answer = wire.send_request(JumpingClock(), f"unix:{path}", identity, "ping", {}, 1)
+        identity = rpc.ClientIdentity("box", "", "cli")
+        answer = rpc.send_request(JumpingClock(), f"unix:{path}", identity, "ping", {}, 1)
     finally:
         listener.close_control_socket(home, bound)
     assert answer.unsent

@@ -9,13 +9,13 @@ import pytest
 
 from sot_tui.base.disk import Disk
 from sot_tui.client import daemon_lock
-from sot_tui.comm import frames, inbox, inbox_pages, registry
+from sot_tui.comm import frames, inbox, inbox_pages, registry, scratch
 from sot_tui.comm.home import CommHome
 from sot_tui.comm.inbox import InboxReadFailed, MessagesAppended, UnreadCount, UnreadMessageBatch
 from sot_tui.fleet import snoozes
 from sot_tui.fleet.values.attention import AgentStateWhenSnoozed
 from sot_tui.hooks import settings as hook_settings, turn_report
-from sot_tui.identity import scratch, session_identity
+from sot_tui.identity import session_identity
 from sot_tui.setup import scripts
 from tests.support.fake_system import MountedDisk
 from tests.support.mailbox import TS, mail_home

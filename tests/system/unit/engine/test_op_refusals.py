@@ -11,7 +11,7 @@ import pytest
 
 from sot_tui.agents.report import BLOCKED, REPORT, StatusReport
 from sot_tui.base import json_values, paths, peers, processes
-from sot_tui.client import client as wire
+from sot_tui.client import rpc
 from sot_tui.engine import event_log
 from sot_tui.engine.client import CommandOutcome, EventTopic, SendPrompt
 from sot_tui.engine.control_socket.ops import command_receipts, terminal_relay, window_ops
@@ -242,7 +242,7 @@ async def test_nothing_is_sent_or_relayed_to_another_accounts_socket(ops, monkey
         capsule.bind(path := paths.capsule_socket_path(folder))
         capsule.listen()
         monkeypatch.setattr(peers, "get_peer_uid", lambda _: os.geteuid() + 1)
-        assert wire.connect_unix_socket(ops.home.clock, path, ops.home.clock.monotonic() + 600).other_user
+        assert rpc.connect_unix_socket(ops.home.clock, path, ops.home.clock.monotonic() + 600).other_user
         assert "reason" in await ops.ask(USER, "tui.terminal", row="api", channel=1)
 
 

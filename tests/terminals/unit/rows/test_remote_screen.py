@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from sot_tui.client import client as wire
+from sot_tui.client import rpc
 from sot_tui.client.topology import NoRouteToMachine
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.terminals import remote_screens
@@ -42,14 +42,14 @@ class Remote:
 @pytest.fixture
 def remote(monkeypatch):
     remote = Remote()
-    monkeypatch.setattr(wire, "send_request", remote.send_request)
+    monkeypatch.setattr(rpc, "send_request", remote.send_request)
     monkeypatch.setattr(remote_screens.endpoints, "read_route_to_machine", lambda *_: remote.route)
     yield remote
     remote.client.close()
 
 
 async def test_reason_why_a_screen_cannot_be_fetched_is_escaped(remote):
-    for remote.answer in (reply(lines=[1, "\u202e"]), reply(HOSTILE, lines=[]), wire.NoResponse(HOSTILE)):
+    for remote.answer in (reply(lines=[1, "\u202e"]), reply(HOSTILE, lines=[]), rpc.NoResponse(HOSTILE)):
         fault = (await remote.view()).error
         assert fault
         assert fault.isprintable()

@@ -11,7 +11,7 @@ from types import SimpleNamespace
 import pytest
 
 from sot_tui.base import paths
-from sot_tui.client import client as wire, daemon_lock
+from sot_tui.client import daemon_lock, rpc
 from sot_tui.engine import core as core_module
 from sot_tui.engine.control_socket.ops.connection import PeerConnection
 from sot_tui.engine.daemon import restart
@@ -87,7 +87,7 @@ async def test_stopping_engine_waits_for_a_write_in_progress(home):
 async def test_link_that_stops_during_a_delivery_still_tells_the_hub(home, delivery):
     ours, hub = socket.socketpair()
     with hub, closing(hub_link.HubLink(home, os.environ, "me", lambda *_: None, print)) as link:
-        hub.sendall(wire.encode_frame(1, "res", "hello", {}) + request("comm.file", MAIL))
+        hub.sendall(rpc.encode_frame(1, "res", "hello", {}) + request("comm.file", MAIL))
         reader, writer = await asyncio.open_connection(sock=ours)
         ssh = SimpleNamespace(stdin=writer, stdout=reader, pid=0)
         serving = asyncio.create_task(link._exchange_frames_with_hub(ssh, int))
