@@ -16,10 +16,10 @@ from bench.shared.daemon import PrivateDaemon
 from bench.shared.measure import Figure
 from bench.shared.transcripts import write_transcript
 from sot_tui.fleet.planned.task_list import fingerprint
-from sot_tui.git.git import PLACEHOLDER_IDENTITY
 from sot_tui.git.outcomes.folder_ids import make_id
 from sot_tui.git.outcomes.known_repositories import remember_repository
 from sot_tui.git.outcomes.task_records import Outcome, TaskRecord, edit_task_records
+from sot_tui.git.runner import PLACEHOLDER_IDENTITY
 
 _LINES = 100
 _THIS_WEEK = 20

@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from sot_tui.git import git
+from sot_tui.git import runner
 
 
 def create_repository(path: Path, files: dict[str, str]) -> None:
@@ -19,4 +19,4 @@ def create_repository(path: Path, files: dict[str, str]) -> None:
         ("remote", "add", "origin", origin),
         ("push", "-u", "origin", "main"),
     ):
-        git.run(str(path), *arguments)
+        runner.run_git(str(path), *arguments)

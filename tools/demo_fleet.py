@@ -22,7 +22,7 @@ from sot_tui.client.local_engine import LocalEngineClient
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.client import CreateRow, LocalEngine, PlanTasks
 from sot_tui.fleet.planned.task_list import ListedTask
-from sot_tui.git import git, new_worktree
+from sot_tui.git import new_worktree, repos, runner
 from sot_tui.git.working_copy import approval
 from sot_tui.screens.list import layout
 
@@ -106,8 +106,8 @@ def _create_night_project(source: Path) -> Path:
     """Create the night's project, with a check that the user has approved."""
     project = source / demo_night.PROJECT
     _create_project(project, demo_night.FILES)
-    git.run(str(project), "config", "sot-tui.check", demo_night.CHECK)
-    approval.approve(git.find_common_git_folder(str(project)), demo_night.CHECK)
+    runner.run_git(str(project), "config", "sot-tui.check", demo_night.CHECK)
+    approval.approve(repos.find_common_git_folder(str(project)), demo_night.CHECK)
     return project
 
 

@@ -18,9 +18,9 @@ import stat
 
 from sot_tui.base.errors import UnreadableError, describe_error
 from sot_tui.base.records import Record
-from sot_tui.git import git
+from sot_tui.git import repos
 from sot_tui.git.branches.base_branch import read_worktree_origin
-from sot_tui.git.timed_process import GitReader
+from sot_tui.git.runner import GitReader
 
 _INDEX_ENTRY = re.compile(
     r"(?P<tag>\S) (?P<mode>\d+) (?P<blob>\w+) \d\t(?P<path>[^\0]+)\0"
@@ -71,7 +71,7 @@ def _find_fork(reader: GitReader, base: str) -> str:
         branches |= {origin.base, origin.builds_on, *origin.fallbacks}
         if _OBJECT_ID.fullmatch(origin.start):
             commits.append(origin.start)
-    refs = [git.to_full_ref_name(branch) for branch in branches if branch]
+    refs = [repos.to_full_ref_name(branch) for branch in branches if branch]
     if refs:
         commits += reader.read_output_text("for-each-ref", "--format=%(objectname)", *refs).split()
     fork = reader.read_output_text("merge-base", "HEAD", *commits) if commits else ""

@@ -16,12 +16,12 @@ from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError, UnreadableError, describe_error
 from sot_tui.base.records import Record
 from sot_tui.base.text import short_hash
-from sot_tui.git import checkout, git, tree_edits
+from sot_tui.git import checkout, runner, tree_edits
 from sot_tui.git.branches import landed, patches, refs
 from sot_tui.git.earlier_changes import find_earlier_changes
 from sot_tui.git.left_out_files import has_files_to_commit
+from sot_tui.git.runner import BackgroundGitRead, GitReader
 from sot_tui.git.status import NO_BASE, ChangedFile, GitStatus, sum_changed_files_and_lines
-from sot_tui.git.timed_process import BackgroundGitRead, GitReader
 
 TIMEOUT_S = 20.0
 """The time limit for one `read_git_snapshot` call."""
@@ -308,9 +308,9 @@ def _write_working_files_as_git_tree(
     # The staged entries also tell git how to treat each file's mode and line endings.
     staged_entries = [f"{staged}\t{path}" for _, staged, path in entries if staged and path not in removed]
     if staged_entries:
-        reader.read_output_bytes("update-index", "-z", "--index-info", stdin=git.join_with_nul(staged_entries))
+        reader.read_output_bytes("update-index", "-z", "--index-info", stdin=runner.join_with_nul(staged_entries))
     reader.read_output_bytes(
-        "update-index", "--add", "--remove", "--replace", "-z", "--stdin", stdin=git.join_with_nul(to_add)
+        "update-index", "--add", "--remove", "--replace", "-z", "--stdin", stdin=runner.join_with_nul(to_add)
     )
     files = {path: "" for code, _, path in entries if code != "?"}
     for line in reader.read_output_text("ls-files", "--stage", "-z").split("\0")[:-1]:

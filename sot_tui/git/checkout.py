@@ -11,9 +11,8 @@ from sot_tui.base.records import Record
 from sot_tui.git import worktree_hooks, worktree_journal
 from sot_tui.git.branches import base_branch, refs
 from sot_tui.git.branches.operations import read_operation
-from sot_tui.git.git_commands.building import is_git_folder
+from sot_tui.git.runner import GitReader, is_git_folder
 from sot_tui.git.status import NO_BASE, UNDER_WAY
-from sot_tui.git.timed_process import GitReader
 
 NO_REPOSITORY = "no repository"
 NO_FOLDER = "folder is gone"

@@ -16,8 +16,8 @@ from sot_tui.base.records import Record
 from sot_tui.git import changes, tree_edits
 from sot_tui.git.changes import GitSnapshot
 from sot_tui.git.conflicts import mechanical
+from sot_tui.git.runner import GitReader
 from sot_tui.git.status import PredictedConflict
-from sot_tui.git.timed_process import GitReader
 
 MAX_LISTED_PATHS = 10
 

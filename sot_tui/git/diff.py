@@ -14,8 +14,8 @@ lazy from unidiff.patch import PatchSet
 
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.records import Record
+lazy from sot_tui.git.runner import GitReader
 lazy from sot_tui.git.status import ChangedFile
-lazy from sot_tui.git.timed_process import GitReader
 
 ADDED = "+"
 REMOVED = "-"

@@ -9,12 +9,11 @@ from contextlib import suppress
 
 from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.base.task_text import make_worktree_name
-from sot_tui.git import git, new_worktree, remove_worktree, worktree_journal, worktrees
+from sot_tui.git import new_worktree, remove_worktree, repos, runner, worktree_journal, worktrees
 from sot_tui.git.branches import landed, refs
-from sot_tui.git.git import Repository
 from sot_tui.git.merges import target as targets, uncommitted
 from sot_tui.git.outcomes import lost_folders, recording, way_back
-from sot_tui.git.worktrees import Worktree, WorktreeState
+from sot_tui.git.worktrees import Repository, Worktree, WorktreeState
 lazy from sot_tui.git.outcomes.task_records import TaskRecord
 
 _UNCOMMITTED_SUBJECT = "Save the uncommitted files of a discarded worktree"
@@ -48,7 +47,7 @@ def save_work_and_remove_worktree(
     own_branch = _find_own_branch(repo, state, first_name)
     own_tip = ""
     if own_branch:
-        own_tip = git.read_output_or_empty(top, "rev-parse", "-q", "--verify", refs.HEADS + own_branch)
+        own_tip = runner.read_git_or_empty(top, "rev-parse", "-q", "--verify", refs.HEADS + own_branch)
 
     # Save the work that no other branch has.
     if not tree.missing:
@@ -60,7 +59,7 @@ def save_work_and_remove_worktree(
     tips = dict.fromkeys(filter(None, (head, other_tip)))
     # Our other refs do not count, such as that of an undone merge, since a restore does not look there.
     other_branches = ("--not", f"--exclude={own_branch}", "--branches", "--")
-    unsaved = [tip for tip in tips if git.read_output(top, "rev-list", "-n1", tip, *other_branches)]
+    unsaved = [tip for tip in tips if runner.read_git(top, "rev-list", "-n1", tip, *other_branches)]
     for tip in unsaved:
         remove_worktree.save_commit_as_backup_ref(top, landed.DISCARDED_REFS, first_name, tip)
 
@@ -68,8 +67,8 @@ def save_work_and_remove_worktree(
     is_on_own_branch = bool(own_branch) and own_branch == tree.branch and not tree.missing
     if not tree.missing and (head != tree.head or state.operation):
         options = [] if is_on_own_branch else ["--no-deref"]  # a branch that stays must not move
-        git.read_output(tree.path, "update-ref", *options, "HEAD", head, tree.head)
-        git.read_output(tree.path, "reset", "--quiet")
+        runner.read_git(tree.path, "update-ref", *options, "HEAD", head, tree.head)
+        runner.read_git(tree.path, "reset", "--quiet")
     if is_on_own_branch:
         branch_error = remove_worktree.remove_worktree_and_branch(repo, tree.replace(head=head))
     else:
@@ -98,7 +97,7 @@ def _commit_uncommitted_files(tree: Worktree, branch: str) -> str:
     names = uncommitted.read_uncommitted_files(tree.path).names
     if not names:
         return tree.head
-    if not git.read_output(tree.path, "ls-files", "--unmerged"):  # an index with conflicts cannot be written as a tree
+    if not runner.read_git(tree.path, "ls-files", "--unmerged"):  # an index with conflicts cannot be written as a tree
         uncommitted.save_partly_staged_files(tree.replace(branch=branch))
     return uncommitted.create_preview_commit(tree, names, _UNCOMMITTED_SUBJECT, may_sign=False)
 
@@ -115,19 +114,19 @@ def _commit_kept_files(top: str, record: TaskRecord, head: str) -> str:
         tree = f"{record.commit}^{{tree}}"
         parent = f"{record.commit}^"
     arguments = ("commit-tree", "--no-gpg-sign", "-m", _UNCOMMITTED_SUBJECT, "-p", parent, tree)
-    return git.read_output(top, *arguments, extra_env=git.PLACEHOLDER_IDENTITY)
+    return runner.read_git(top, *arguments, extra_env=runner.PLACEHOLDER_IDENTITY)
 
 
 def discard_pruned_task(repo: Repository, record: TaskRecord) -> bool:
     """Discard the work and the branch of a task whose worktree git no longer lists. Return whether it had work."""
     top = repo.main.path
-    common = git.find_common_git_folder(top)
+    common = repos.find_common_git_folder(top)
     first_name = worktrees.branch_name_for_worktree(record.name)
-    tip = git.read_output_or_empty(top, "rev-parse", "-q", "--verify", refs.HEADS + first_name)
+    tip = runner.read_git_or_empty(top, "rev-parse", "-q", "--verify", refs.HEADS + first_name)
     head = tip or record.head
     commit = _commit_kept_files(top, record, head) if head else ""
     other_branches = ("--not", f"--exclude={first_name}", "--branches", "--")
-    has_work = bool(commit and git.read_output(top, "rev-list", "-n1", commit, *other_branches))
+    has_work = bool(commit and runner.read_git(top, "rev-list", "-n1", commit, *other_branches))
     if has_work:
         remove_worktree.save_commit_as_backup_ref(top, landed.DISCARDED_REFS, first_name, commit)
     if record.commit and record.head and record.commit == record.head != head:  # its branch has moved since
@@ -152,13 +151,13 @@ def _without(repo: Repository, tree: Worktree) -> Repository:
 
 def restore_worktree(folder: str, shortname: str, base: str) -> new_worktree.NewWorktree:
     """Recreate the deleted or discarded worktree of that name, with its uncommitted files. Raises SotError, OSError."""
-    common = git.find_common_git_folder(folder)
+    common = repos.find_common_git_folder(folder)
     lost = lost_folders.find_lost_task(common, shortname, base)
     if lost:
         return lost_folders.restore_folder(common, lost)
     pattern = f"{landed.DISCARDED_REFS}/{worktrees.branch_name_for_worktree(shortname)}/"
     options = ("--count=1", "--sort=-committerdate", "--format=%(refname) %(objectname) %(subject)")
-    newest = git.read_output(folder, "for-each-ref", *options, pattern)
+    newest = runner.read_git(folder, "for-each-ref", *options, pattern)
     if not newest:
         names = worktrees.join_names_with_limit(_list_restorable_names(folder))
         others = f". These can be restored: {names}" if names else ""
@@ -168,17 +167,17 @@ def restore_worktree(folder: str, shortname: str, base: str) -> new_worktree.New
     ref, tip, subject = newest.split(" ", 2)
     worktree = new_worktree.create_worktree(folder, shortname, base, tip=tip)
     if subject == _UNCOMMITTED_SUBJECT:
-        git.read_output(worktree.path, "reset", "--quiet", "HEAD~")
+        runner.read_git(worktree.path, "reset", "--quiet", "HEAD~")
     with suppress(SotError, OSError):  # it is then recorded as a new task
         recording.record_return(common, worktree.path)
-    git.read_output(folder, "update-ref", "-d", ref, tip)
+    runner.read_git(folder, "update-ref", "-d", ref, tip)
     return worktree
 
 
 def _list_restorable_names(folder: str) -> list[str]:
     """Return the names of the deleted worktrees, and then those of the discarded ones, newest first."""
-    lost = [way.record.name for way in way_back.list_ways_back(git.find_repository(folder)) if way.record.origin]
+    lost = [way.record.name for way in way_back.list_ways_back(repos.find_repository(folder)) if way.record.origin]
     prefix = f"{landed.DISCARDED_REFS}/{worktrees.BRANCH_PREFIX}"
-    listing = git.read_output(folder, "for-each-ref", "--sort=-committerdate", "--format=%(refname)", prefix)
+    listing = runner.read_git(folder, "for-each-ref", "--sort=-committerdate", "--format=%(refname)", prefix)
     discarded = (ref.removeprefix(prefix).rpartition("/")[0] for ref in listing.split())
     return list(dict.fromkeys((*reversed(lost), *discarded)))

@@ -11,7 +11,7 @@ from sot_tui.base import paths
 from sot_tui.base.disk import Disk
 from sot_tui.base.records import Record
 from sot_tui.base.text import short_hash
-from sot_tui.git import git
+from sot_tui.git import runner
 from sot_tui.git.working_copy.disposable import stat_signature
 
 
@@ -31,14 +31,14 @@ def record_earlier_changes(top: str) -> None:
     if not os.path.isdir(f"{top}/.git"):
         return
     path = _get_record_path(top)
-    status = git.read_nul_separated_output(top, "status", "--porcelain=v1", "-z", "--no-renames", "-uall")
+    status = runner.read_git_entries(top, "status", "--porcelain=v1", "-z", "--no-renames", "-uall")
     if not status:
         with suppress(FileNotFoundError):
             os.unlink(path)
         return
     paths.make_folder(Disk(), os.path.dirname(path))
     entries = (f"{stat_signature(f'{top}/{entry[3:]}')} {entry[3:]}" for entry in status)
-    Disk().replace(f"{path}.tmp.{os.getpid()}", path, git.join_with_nul(entries))
+    Disk().replace(f"{path}.tmp.{os.getpid()}", path, runner.join_with_nul(entries))
 
 
 def find_earlier_changes(top: str, uncommitted: Iterable[str], started_at: float = 0.0) -> EarlierChanges:

@@ -5,7 +5,7 @@ import os
 import re
 from itertools import islice
 
-from sot_tui.git import git
+from sot_tui.git import runner
 
 _LIST_SECS = 5.0
 _ENTRIES_LIMIT = 20_000
@@ -13,7 +13,7 @@ _ENTRIES_LIMIT = 20_000
 
 def list_project_files(folder: str) -> list[str]:
     """Return the files below a folder that git does not ignore. Empty outside a repository."""
-    result = git.run(folder, "ls-files", "-z", "--cached", "--others", "--exclude-standard", timeout=_LIST_SECS)
+    result = runner.run_git(folder, "ls-files", "-z", "--cached", "--others", "--exclude-standard", timeout=_LIST_SECS)
     return os.fsdecode(result.out).split("\0")[:-1] if result.ok else []
 
 

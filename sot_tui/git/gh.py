@@ -5,8 +5,8 @@ If `gh` is missing, signed out, offline, rate-limited or slow, the result has a 
 
 import os
 
-from sot_tui.git import timed_process
-from sot_tui.git.git import GitResult
+from sot_tui.base.runner import run_program
+from sot_tui.git.runner import REPOSITORY_VARIABLES, GitResult
 
 TIMEOUT_S = 20
 MISSING = "gh is not installed"
@@ -28,6 +28,7 @@ _ERROR_PHRASES = {
     ),
     SIGNED_OUT: ("gh auth login", "http 401", "not logged in"),
 }
+_REMOVED_VARIABLES = (*REPOSITORY_VARIABLES, "GIT_DIFF_OPTS", "GH_REPO", "GH_FORCE_TTY", "GH_DEBUG", "CLICOLOR_FORCE")
 _NON_INTERACTIVE_ENV = {
     "GH_PROMPT_DISABLED": "1",
     "GH_NO_UPDATE_NOTIFIER": "1",
@@ -45,14 +46,15 @@ def run_gh(folder: str, *args: str, timeout: float = TIMEOUT_S, stdin_data: byte
     """Run gh in `folder`. On failure, `error` is one of this module's standard messages, or gh's first stderr line."""
     if not is_gh_installed():
         return GitResult(ok=False, out=b"", error=MISSING)
+    environ = {name: value for name, value in os.environ.items() if name not in _REMOVED_VARIABLES}
+    environ |= _NON_INTERACTIVE_ENV
     try:
-        code, out, stderr = timed_process.run_with_timeout(
-            ["gh", *args], folder, _NON_INTERACTIVE_ENV, timeout, stdin_data
-        )
+        code, out, err = run_program(["gh", *args], timeout, env=environ, cwd=folder, stdin=stdin_data)
     except TimeoutError:
         return GitResult(ok=False, out=b"", error=f"GitHub gave no answer within {timeout:g} s")
     except OSError as error:
         return GitResult(ok=False, out=b"", error=f"gh could not be run: {error.strerror}")
+    stderr = err.decode("utf-8", "replace").strip()
     known = (
         reason for reason, phrases in _ERROR_PHRASES.items() if any(phrase in stderr.lower() for phrase in phrases)
     )

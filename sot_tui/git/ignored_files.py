@@ -9,7 +9,7 @@ from sot_tui.agents import carried_rules
 from sot_tui.agents.project_rules import AgentInProject
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.text_encoding import decode_text
-from sot_tui.git import git, project, worktrees
+from sot_tui.git import project, repos, runner, worktrees
 from sot_tui.git.working_copy import disposable, python_environments
 
 INCLUDE_FILE = ".worktreeinclude"
@@ -18,9 +18,9 @@ DEPENDENCY_FOLDERS = ("node_modules", ".venv", "venv")
 
 def find_source_checkout(folder: str) -> str:
     """Return the checkout whose ignored files a repository's worktrees get. Raises RefusedError."""
-    main = git.find_repository(folder).main
-    checkout = folder if main.bare else git.find_main_checkout(main.path)
-    return git.read_output_or_empty(checkout, "rev-parse", "--show-toplevel") or folder
+    main = repos.find_repository(folder).main
+    checkout = folder if main.bare else repos.find_main_checkout(main.path)
+    return runner.read_git_or_empty(checkout, "rev-parse", "--show-toplevel") or folder
 
 
 def list_copy_patterns(source: str) -> list[str]:
@@ -52,7 +52,7 @@ def list_files_to_copy(source: str, patterns: Sequence[str]) -> list[str]:
     options = [f"--exclude={pattern}" for pattern in patterns]
     # `.env` must not match inside installed packages, and searching them is slow.
     skipped = [f":(exclude,glob)**/{name}/**" for name in DEPENDENCY_FOLDERS if all(map(_is_own_file, patterns))]
-    return git.read_nul_separated_output(source, "ls-files", "-z", "--others", "--ignored", *options, "--", *skipped)
+    return runner.read_git_entries(source, "ls-files", "-z", "--others", "--ignored", *options, "--", *skipped)
 
 
 def _is_own_file(pattern: str) -> bool:
@@ -96,13 +96,13 @@ def copy_ignored_files(source: str, top: str, names: Sequence[str]) -> tuple[str
     rule_files = [
         name for name in missing if name.endswith("/.gitignore") and _is_catch_all_gitignore(f"{source}/{name}")
     ]
-    with open(f"{git.read_output(top, 'rev-parse', '--absolute-git-dir')}/{disposable.RECORD_FILE}", "ab", 0) as record:
+    with open(f"{runner.read_git(top, 'rev-parse', '--absolute-git-dir')}/{disposable.RECORD_FILE}", "ab", 0) as record:
 
         def copy_file_and_record_hash(name: str) -> None:
             try:
                 _copy_file(f"{source}/{name}", f"{top}/{name}")
                 python_environments.relocate_copied_file(source, top, name)
-                record.write(git.join_with_nul([f"{disposable.hash_file(f'{top}/{name}')} {name}"]))
+                record.write(runner.join_with_nul([f"{disposable.hash_file(f'{top}/{name}')} {name}"]))
             except OSError as error:
                 errors.append(f"{name} was not copied: {error.strerror or error}")
                 if not isinstance(error, FileExistsError):
@@ -111,8 +111,8 @@ def copy_ignored_files(source: str, top: str, names: Sequence[str]) -> tuple[str
 
         for name in rule_files:
             copy_file_and_record_hash(name)
-        others = git.join_with_nul(f"./{name}" for name in missing if name not in rule_files)
-        ignored = git.run(top, "check-ignore", "-z", "--stdin", stdin_data=others).out
+        others = runner.join_with_nul(f"./{name}" for name in missing if name not in rule_files)
+        ignored = runner.run_git(top, "check-ignore", "-z", "--stdin", stdin_data=others).out
         for entry in filter(None, os.fsdecode(ignored).split("\0")):
             copy_file_and_record_hash(entry.removeprefix("./"))
     return tuple(errors)

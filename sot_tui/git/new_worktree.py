@@ -9,12 +9,12 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from sot_tui.base.errors import RefusedError, SotError, describe_error
-from sot_tui.git import git, ignored_files, worktree_hooks, worktree_journal, worktrees
+from sot_tui.git import ignored_files, repos, runner, worktree_hooks, worktree_journal, worktrees
 from sot_tui.git.branches import base_branch, refs, stacked, start_point
 from sot_tui.git.confinement import checkout_hook, marks
-from sot_tui.git.timed_process import GitReader
+from sot_tui.git.runner import GitReader
 from sot_tui.git.working_copy import setup_command
-from sot_tui.git.worktrees import WorktreeOrigin
+from sot_tui.git.worktrees import Repository, WorktreeOrigin
 
 ORIGIN_NOT_RECORDED = "the worktree could not be marked as ours, so worktree-clean will leave it to you"
 
@@ -43,9 +43,9 @@ def create_worktree(
     """
     if not worktrees.is_valid_worktree_name(shortname):
         raise RefusedError("a branch name has up to 40 letters, digits, dots, dashes and underscores")
-    repo = git.find_repository(folder)
+    repo = repos.find_repository(folder)
     top = repo.main.path
-    common = git.find_common_git_folder(repo.main.path)
+    common = repos.find_common_git_folder(repo.main.path)
     path = worktrees.worktree_path(repo.project_path, shortname)
     branch = worktrees.branch_name_for_worktree(shortname)
     with worktree_journal.lock_journal(repo, shortname) as journal:
@@ -61,7 +61,7 @@ def create_worktree(
         if start.base:
             fallbacks = base_branch.BaseBranchFinder(GitReader(top), common).list_base_branch_chain(start.base)
         if tip:
-            fork = git.read_output_or_empty(top, "merge-base", start.commit, tip)
+            fork = runner.read_git_or_empty(top, "merge-base", start.commit, tip)
             start = start.replace(commit=fork or start.commit)
         head = tip or start.commit
         _mark_if_sandboxed(repo, path, start.base, is_earlier_work=bool(tip))
@@ -86,7 +86,7 @@ def _check_out(top: str, path: str, branch: str, lock: int | bytes = b"") -> lis
     """Check out a branch in a new worktree, and return any warning. Raises RefusedError."""
     without_hooks = marks.list_git_options(path)
     args = (*without_hooks, "worktree", "add", "--quiet", "--", path, branch)
-    result = git.run(top, *args, timeout=git.WRITE_TIMEOUT_S, detached=True, stdin_data=lock)
+    result = runner.run_git(top, *args, timeout=runner.WRITE_TIMEOUT_S, detached=True, stdin_data=lock)
     if result.ok:
         return checkout_hook.run_confined(top, path) if without_hooks else []
     git_folder = worktrees.read_gitdir_from_dot_git_file(path)
@@ -113,13 +113,13 @@ def equip_worktree(path: str, source: str, origin: WorktreeOrigin | None) -> lis
 def _refuse_if_name_is_taken(top: str, path: str, branch: str) -> None:
     if os.path.lexists(path):
         raise NameTakenError(f"{path} is there already; nothing was made. Choose another name")
-    if git.run(top, "rev-parse", "--verify", "--quiet", refs.HEADS + branch).ok:
+    if runner.run_git(top, "rev-parse", "--verify", "--quiet", refs.HEADS + branch).ok:
         raise NameTakenError(f"there is a branch {branch} already, which may contain work; nothing was made")
-    if any(os.path.realpath(tree.path) == os.path.realpath(path) for tree in git.find_repository(top).linked):
+    if any(os.path.realpath(tree.path) == os.path.realpath(path) for tree in repos.find_repository(top).linked):
         raise NameTakenError(f"git still lists a worktree at {path}; run git worktree prune; nothing was made")
 
 
-def _mark_if_sandboxed(repo: git.Repository, path: str, base: str, *, is_earlier_work: bool) -> None:
+def _mark_if_sandboxed(repo: Repository, path: str, base: str, *, is_earlier_work: bool) -> None:
     try:
         if not is_earlier_work:
             marks.unmark(path)
@@ -145,7 +145,7 @@ def _add_worktree(
 ) -> list[str]:
     """Create the branch and its worktree, and return any warning. On failure, remove both and raise RefusedError."""
     # Git inherits the journal's lock as its stdin, so the lock stays held even if this process is killed.
-    created = git.run(top, "branch", "--no-track", branch, commit, detached=True, stdin_data=journal.lock)
+    created = runner.run_git(top, "branch", "--no-track", branch, commit, detached=True, stdin_data=journal.lock)
     if not created.ok:
         journal.end_operation()
         raise RefusedError(f"{created.error}; nothing was made")
@@ -166,7 +166,7 @@ def _create_missing_base_branch(top: str, start: start_point.BranchStartPoint) -
     """Create a local branch to merge into if the base exists only on a remote, as `git switch` would."""
     if not start.missing_base_ref:
         return []
-    created = git.run(top, "branch", "--track", "--", start.base, start.missing_base_ref, detached=True)
+    created = runner.run_git(top, "branch", "--track", "--", start.base, start.missing_base_ref, detached=True)
     if created.ok:
         return [f"created the local branch {start.base} from {start.name}, to merge into"]
     return [f"there is no local branch {start.base} to merge into: {created.error}"]

@@ -17,8 +17,8 @@ lazy from subprocess import Popen
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.records import Record
-from sot_tui.git import git
-from sot_tui.git.git_commands.building import REPOSITORY_VARIABLES
+from sot_tui.git import runner
+from sot_tui.git.runner import REPOSITORY_VARIABLES
 
 ASKED_KEY = "sot-tui.asked"
 """Set once the user has accepted or declined the proposed settings."""
@@ -65,7 +65,7 @@ def read_project_settings(folder: str) -> ProjectSettings:
 
 def read_git_config(folder: str) -> list[tuple[str, str]]:
     """Return all git settings that apply in `folder`, in git's order. Raises RefusedError if git fails."""
-    entries = (entry.partition("\n") for entry in git.read_nul_separated_output(folder, "config", "-z", "--list"))
+    entries = (entry.partition("\n") for entry in runner.read_git_entries(folder, "config", "-z", "--list"))
     return [(key, value) for key, _, value in entries]
 
 

@@ -14,8 +14,8 @@ from contextlib import suppress
 
 from sot_tui.base import paths
 from sot_tui.base.errors import SotError
-from sot_tui.git import git
-from sot_tui.git.git_commands.building import REPOSITORY_VARIABLES
+from sot_tui.git import repos
+from sot_tui.git.runner import REPOSITORY_VARIABLES
 from sot_tui.git.shell.running import COMMANDS_VARIABLE, EXPORTS_VARIABLE, NEW_VARIABLE
 
 _PYTHON_ENV_VARIABLES = {
@@ -83,7 +83,7 @@ def is_same_project(cwd: str, root: str) -> bool:
     if not (own and other):
         return not own and _is_inside_folder(cwd, root)
     try:
-        return own == other or git.find_common_git_folder(own) == git.find_common_git_folder(other)
+        return own == other or repos.find_common_git_folder(own) == repos.find_common_git_folder(other)
     except SotError:
         return False
 

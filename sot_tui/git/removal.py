@@ -13,14 +13,13 @@ from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.records import Record
 from sot_tui.comm import registry
-from sot_tui.git import discard_worktree, git, remove_worktree, side_folders, worktrees
-from sot_tui.git.git import Repository
+from sot_tui.git import discard_worktree, remove_worktree, repos, side_folders, worktrees
 from sot_tui.git.merges.pending.shell_landings import read_landing_folders
 from sot_tui.git.outcomes import judging, lost_folders, recording, unrecorded
 from sot_tui.git.outcomes.task_records import Outcome, TaskRecord, read_task_records
 from sot_tui.git.remove_worktree import NO_CONSENT, RemovalConsent
 from sot_tui.git.working_copy import nested_repositories, shared_changes, teardown
-from sot_tui.git.worktrees import Worktree, WorktreeState
+from sot_tui.git.worktrees import Repository, Worktree, WorktreeState
 lazy from sot_tui.base.clock import Clock
 lazy from sot_tui.comm.home import CommHome
 
@@ -92,7 +91,7 @@ def remove(
         before_teardown()
         remove_worktree.tear_down(clock, state.tree.path, terms.consent.teardown)
     _take_back_setups_additions(repo, state.tree.path)
-    common = git.find_common_git_folder(repo.main.path)
+    common = repos.find_common_git_folder(repo.main.path)
     record = _find_record(common, state.tree, is_merged=not terms.discards)
     if terms.discards:
         result = RemovalResult(*discard_worktree.save_work_and_remove_worktree(repo, state, record))
@@ -163,7 +162,7 @@ def _find_dependent_worktree(repo: Repository, state: WorktreeState, terms: Remo
 
 
 def _read_worktree(home: CommHome, folder: str) -> tuple[Repository, WorktreeState]:
-    repo = git.find_repository(folder)
+    repo = repos.find_repository(folder)
     tree = next((tree for tree in repo.linked if os.path.realpath(tree.path) == os.path.realpath(folder)), None)
     if tree is None:
         raise RefusedError("it is not a linked worktree")
@@ -183,7 +182,7 @@ def discard_worktree_of_removed_agent(home: CommHome, folder: str, consent: Remo
     """Discard the worktree at `folder`, and return a message for the user. Raises SotError if it stays."""
     if lost := lost_folders.find_lost_task_in(folder):
         common, record = lost
-        repo = git.find_repository(common)
+        repo = repos.find_repository(common)
         return _describe_discard(repo, record.branch, discard_lost_task(home, repo, record))
     remove_worktree.wait_until_folder_is_unused(home.clock, folder, ignore_setup=True)
     repo, state = _read_worktree(home, folder)
@@ -201,7 +200,7 @@ def _describe_discard(repo: Repository, name: str, result: RemovalResult) -> str
 
 def discard_lost_task(home: CommHome, repo: Repository, record: TaskRecord) -> RemovalResult:
     """Discard the work of a task whose folder is gone, whether or not git still lists that. Raises SotError."""
-    common = git.find_common_git_folder(repo.main.path)
+    common = repos.find_common_git_folder(repo.main.path)
     folder = read_task_records(common).get_folder(record)
     tree = next((tree for tree in repo.linked if tree.missing and os.path.realpath(tree.path) == folder), None)
     if tree:

@@ -12,13 +12,13 @@ lazy from tempfile import TemporaryDirectory
 
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.records import Record
-from sot_tui.git import git, project, worktree_journal, worktree_state, worktrees
+from sot_tui.git import project, repos, runner, worktree_journal, worktree_state, worktrees
 from sot_tui.git.branches import base_branch, landed
 from sot_tui.git.confinement import marks
-from sot_tui.git.git import Repository
 from sot_tui.git.outcomes.turn_refs import LASTING_REFS
 from sot_tui.git.working_copy import disposable, teardown
-from sot_tui.git.worktrees import Worktree, WorktreeState
+from sot_tui.git.working_copy.processes_inside import UNKNOWN_PROCESS, find_process_in_folder
+from sot_tui.git.worktrees import Repository, Worktree, WorktreeState
 lazy from sot_tui.base.clock import Clock
 lazy from sot_tui.comm.registry import Registry
 
@@ -90,17 +90,17 @@ def find_hidden_reason_to_keep_worktree(path: str, ending: Collection[str] = ())
     The reasons are files hidden from git's status, submodules, and a process running in the folder. Processes in the
     agent terminals listed in `ending` are ignored.
     """
-    hidden = git.count_files_hidden_from_status(path)
+    hidden = repos.count_files_hidden_from_status(path)
     if hidden is None:
         return "git did not say which files it was told not to look at"
     if hidden:
         return f"git was told not to look at {hidden} of its files, which may be changed"
-    if os.path.isdir(f"{git.find_git_folder(path)}/modules"):
+    if os.path.isdir(f"{repos.find_git_folder(path)}/modules"):
         return "it has submodules, which may have commits of their own"
-    pid = git.find_process_in_folder(path, ending)
+    pid = find_process_in_folder(path, ending)
     if pid and project.read_project_settings(path).teardown:  # which is expected to stop what the set-up has started
-        pid = git.find_process_in_folder(path, ending, ignore_setup=True)
-    if pid == git.UNKNOWN_PROCESS:
+        pid = find_process_in_folder(path, ending, ignore_setup=True)
+    if pid == UNKNOWN_PROCESS:
         return "the system does not tell whether a process works in it"
     return f"process {pid} works in it" if pid else ""
 
@@ -108,7 +108,7 @@ def find_hidden_reason_to_keep_worktree(path: str, ending: Collection[str] = ())
 def wait_until_folder_is_unused(clock: Clock, path: str, *, ignore_setup: bool = False) -> None:
     """Give the processes of an agent that has just been ended a few seconds to leave its folder."""
     for _ in range(_EXIT_POLLS):
-        if not git.find_process_in_folder(path, ignore_setup=ignore_setup):
+        if not find_process_in_folder(path, ignore_setup=ignore_setup):
             return
         clock.sleep(_EXIT_POLL_SECS)
 
@@ -124,7 +124,7 @@ def tear_down(clock: Clock, path: str, confirmed_command: str = "") -> None:
         raise RefusedError(f"its teardown could not run: {describe_error(error)}") from error
     if has_run:
         wait_until_folder_is_unused(clock, path)
-        pid = git.find_process_in_folder(path)
+        pid = find_process_in_folder(path)
         if pid:
             raise RefusedError(f"process {pid} still works in it after the teardown")
 
@@ -135,8 +135,8 @@ def save_commit_as_backup_ref(
     """Save a commit as the ref `<prefix>/<branch>/<commit>`, never overwriting one. Raises RefusedError on failure."""
     ref = f"{prefix}/{branch}/{commit}"
     # The empty old value makes git refuse an existing ref. That is fine if it has the same commit.
-    result = git.run(folder, *git_options, "update-ref", ref, commit, "", detached=True)
-    if not result.ok and git.run(folder, "rev-parse", "-q", "--verify", ref).out.strip() != commit.encode():
+    result = runner.run_git(folder, *git_options, "update-ref", ref, commit, "", detached=True)
+    if not result.ok and runner.run_git(folder, "rev-parse", "-q", "--verify", ref).out.strip() != commit.encode():
         raise RefusedError(f"{ref} could not be written: {result.error}")
 
 
@@ -178,16 +178,14 @@ def remove_worktree_and_branch(repo: Repository, tree: Worktree) -> str:
     return ""
 
 
-def _run_git_worktree_remove(repo: Repository, tree: Worktree, lock: int | bytes = b"") -> git.GitResult:
+def _run_git_worktree_remove(repo: Repository, tree: Worktree, lock: int | bytes = b"") -> runner.GitResult:
     args = (*marks.list_git_options(tree.path), "worktree", "remove", tree.path)  # it runs `git status` there
-    return git.run(repo.main.path, *args, timeout=git.WRITE_TIMEOUT_S, detached=True, stdin_data=lock)
+    return runner.run_git(repo.main.path, *args, timeout=runner.WRITE_TIMEOUT_S, detached=True, stdin_data=lock)
 
 
 def _list_ignored_files_of_clean_worktree(path: str) -> tuple[str, ...]:
     """Return a worktree's ignored files. Raises RefusedError if it also has changed or untracked ones."""
-    status = git.read_nul_separated_output(
-        path, "status", "--porcelain=v1", "-z", "--ignored", "--untracked-files=normal"
-    )
+    status = runner.read_git_entries(path, "status", "--porcelain=v1", "-z", "--ignored", "--untracked-files=normal")
     if any(not entry.startswith(_IGNORED_PREFIX) for entry in status):
         raise RefusedError("it has files that are not committed")
     return tuple(entry.removeprefix(_IGNORED_PREFIX) for entry in status)
@@ -221,9 +219,9 @@ def _delete_disposable_untracked_files(tree: Worktree) -> None:
     saved = [name for name in names if not disposable.is_cache(tree.path, name)]
     if saved:
         with TemporaryDirectory(prefix="sot-set-up-") as folder:
-            env = {"GIT_INDEX_FILE": f"{folder}/index", **git.PLACEHOLDER_IDENTITY}
-            run = partial(git.read_output, tree.path, extra_env=env)
-            run("update-index", "--add", "-z", "--stdin", stdin_data=git.join_with_nul(saved))
+            env = {"GIT_INDEX_FILE": f"{folder}/index", **runner.PLACEHOLDER_IDENTITY}
+            run = partial(runner.read_git, tree.path, extra_env=env)
+            run("update-index", "--add", "-z", "--stdin", stdin_data=runner.join_with_nul(saved))
             commit = run("commit-tree", "-m", "Files from the set-up", run("write-tree"))
         save_commit_as_backup_ref(tree.path, REFLOG_REFS, tree.branch, commit)
     for name in names:
@@ -234,15 +232,15 @@ def _delete_disposable_untracked_files(tree: Worktree) -> None:
 def _save_unreachable_commits(top: str, tree: Worktree) -> None:
     if not worktree_journal.is_commit_reachable_from_other_refs(top, tree.branch, tree.head):
         save_commit_as_backup_ref(top, SQUASHED_REFS, tree.branch, tree.head)
-    _save_reflog_commits(top, tree, "HEAD", git.to_full_ref_name(tree.branch))
+    _save_reflog_commits(top, tree, "HEAD", repos.to_full_ref_name(tree.branch))
 
 
 def _save_reflog_commits(top: str, tree: Worktree, *refs: str) -> None:
     """Save the commits that only the reflogs of `refs`, or the worktree's private refs, keep reachable."""
     others = ("--not", "--branches", *LASTING_REFS)
-    candidates = git.read_output(tree.path, "rev-list", "--walk-reflogs", *refs, "--").split()
-    candidates += git.read_output(tree.path, "for-each-ref", "--format=%(objectname)", "refs/worktree").split()
-    unreachable = git.read_output(
+    candidates = runner.read_git(tree.path, "rev-list", "--walk-reflogs", *refs, "--").split()
+    candidates += runner.read_git(tree.path, "for-each-ref", "--format=%(objectname)", "refs/worktree").split()
+    unreachable = runner.read_git(
         tree.path, "rev-list", "--parents", "--stdin", *others, tree.head, stdin_data="\n".join(candidates).encode()
     )
     commits = [line.split() for line in unreachable.splitlines()]

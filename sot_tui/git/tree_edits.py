@@ -11,8 +11,7 @@ from itertools import groupby
 from typing import NamedTuple
 
 from sot_tui.base.errors import UnreadableError
-from sot_tui.git.git import join_with_nul
-from sot_tui.git.timed_process import GitReader, GitUsageError
+from sot_tui.git.runner import GitReader, GitUsageError, join_with_nul
 
 _TREE = "040000 tree "
 _MAX_PATHSPECS = 200

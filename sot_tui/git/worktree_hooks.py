@@ -7,7 +7,7 @@ in each worktree, and git silently runs no hook if the folder is ignored and the
 import os
 
 from sot_tui.base.errors import SotError, describe_error
-from sot_tui.git import git, ignored_files, worktrees
+from sot_tui.git import ignored_files, runner, worktrees
 
 
 def copy_ignored_git_hooks_to_worktree(source: str, top: str) -> tuple[str, ...]:
@@ -15,14 +15,14 @@ def copy_ignored_git_hooks_to_worktree(source: str, top: str) -> tuple[str, ...]
 
     Returns warnings about hooks that will not run in the new worktree.
     """
-    folder = git.read_output_or_empty(top, "config", "--path", "core.hooksPath")
+    folder = runner.read_git_or_empty(top, "config", "--path", "core.hooksPath")
     if not folder or os.path.isabs(folder):
         return ()
     folder = os.path.normpath(folder)
     errors: tuple[str, ...] = ()
     if folder.split("/")[0] not in {".", "..", ".git"}:
         try:
-            names = git.read_nul_separated_output(
+            names = runner.read_git_entries(
                 source, "ls-files", "-z", "--others", "--ignored", "--exclude-standard", "--", f":(literal){folder}"
             )
             errors = ignored_files.copy_ignored_files(source, top, names)
@@ -37,7 +37,7 @@ def copy_ignored_git_hooks_to_worktree(source: str, top: str) -> tuple[str, ...]
 
 def is_worktree_missing_hooks(source: str, top: str) -> bool:
     """Return whether the worktree `top` lacks a git hook that the checkout `source` has."""
-    folder = git.read_output_or_empty(top, "config", "--path", "core.hooksPath")
+    folder = runner.read_git_or_empty(top, "config", "--path", "core.hooksPath")
     return bool(folder and not os.path.isabs(folder) and _find_missing_hooks(source, top, folder))
 
 

@@ -18,11 +18,12 @@ lazy from tempfile import TemporaryDirectory
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError, describe_error
 from sot_tui.base.records import Record
-from sot_tui.git import git, side_folders, worktrees
-from sot_tui.git.git import Repository
+from sot_tui.git import repos, runner, side_folders, worktrees
 from sot_tui.git.outcomes.turn_refs import LASTING_REFS
 from sot_tui.git.working_copy import nested_repositories
 from sot_tui.git.working_copy.disposable import find_files_blocking_removal
+from sot_tui.git.working_copy.processes_inside import find_process_in_folder
+from sot_tui.git.worktrees import Repository
 
 JOURNAL_FOLDER = "sot-tui-unfinished"
 CREATION = "creation"
@@ -120,7 +121,7 @@ class WorktreeJournal:
 
     def __init__(self, repo: Repository, shortname: str) -> None:
         self._top = repo.main.path
-        self._common = git.find_common_git_folder(repo.main.path)
+        self._common = repos.find_common_git_folder(repo.main.path)
         project = repo.project_path
         moved = (tree.path for tree in repo.linked if worktrees.is_from_former_location(project, tree.path, shortname))
         self.folder = next(moved, worktrees.worktree_path(project, shortname))
@@ -134,7 +135,7 @@ class WorktreeJournal:
     def begin_operation(self, entry: WorktreeJournalEntry) -> None:
         os.ftruncate(self.lock, 0)
         fields = [entry.operation, entry.branch, entry.commit, *entry.disposable]
-        os.write(self.lock, git.join_with_nul(fields) + b"\n")
+        os.write(self.lock, runner.join_with_nul(fields) + b"\n")
         os.fsync(self.lock)
 
     def end_operation(self) -> None:
@@ -153,13 +154,13 @@ class WorktreeJournal:
             if self.is_worktree_complete():
                 self.end_operation()
             raise RefusedError(f"the worktree's {entry.operation} was interrupted, but {reason}")
-        pid = git.find_process_in_folder(self.folder)
+        pid = find_process_in_folder(self.folder)
         if pid:
             raise RefusedError(f"the worktree's {entry.operation} was interrupted, but process {pid} works in it")
         for folder in (self.folder, self._find_git_folder()):
             if folder and os.path.lexists(folder):
                 side_folders.delete_path(folder)
-        if git.run(self._top, "rev-parse", "-q", "--verify", git.to_full_ref_name(entry.branch)).ok:
+        if runner.run_git(self._top, "rev-parse", "-q", "--verify", repos.to_full_ref_name(entry.branch)).ok:
             reason = self._find_reason_to_keep_branch(entry)
             if reason:
                 self.end_operation()
@@ -171,7 +172,7 @@ class WorktreeJournal:
         """Return whether the folder is a worktree whose checkout is complete."""
         if not os.path.exists(f"{worktrees.read_gitdir_from_dot_git_file(self.folder)}/index"):
             return False
-        deleted = git.run(self.folder, "ls-files", "--deleted")
+        deleted = runner.run_git(self.folder, "ls-files", "--deleted")
         return deleted.ok and not deleted.out
 
     def describe_work_at_risk(self, entry: WorktreeJournalEntry) -> str:
@@ -183,18 +184,18 @@ class WorktreeJournal:
 
     def _describe_work_in_git(self, entry: WorktreeJournalEntry) -> str:
         """Describe a commit or a staged file that is newer than the journal entry, or return ""."""
-        tip = git.read_output_or_empty(self._top, "rev-parse", "-q", "--verify", git.to_full_ref_name(entry.branch))
+        tip = runner.read_git_or_empty(self._top, "rev-parse", "-q", "--verify", repos.to_full_ref_name(entry.branch))
         if tip not in {"", entry.commit}:
             return f"{entry.branch} has other commits now"
         git_folder = self._find_git_folder()
         if not (git_folder and os.path.exists(f"{git_folder}/index") and os.path.exists(f"{git_folder}/HEAD")):
             return ""
         within = (self._top, f"--git-dir={git_folder}")
-        head = git.read_output_or_empty(*within, "rev-parse", "-q", "--verify", "HEAD")
+        head = runner.read_git_or_empty(*within, "rev-parse", "-q", "--verify", "HEAD")
         if head not in {"", entry.commit}:
             return "it is on another commit now"
         compare = ("diff-index", "--cached", "--name-only", "-z", entry.commit, "--")
-        staged = git.read_nul_separated_output(*within, *compare)
+        staged = runner.read_git_entries(*within, *compare)
         return f"{staged[0]} is staged" if staged else ""
 
     def _describe_work_in_folder(self, entry: WorktreeJournalEntry) -> str:
@@ -238,9 +239,9 @@ class WorktreeJournal:
         with TemporaryDirectory(prefix="sot-leftovers-") as scratch:
             env = {"GIT_DIR": self._common, "GIT_WORK_TREE": self.folder, "GIT_INDEX_FILE": f"{scratch}/index"}
             within = (self.folder, "-c", "core.sparseCheckout=false", "-c", "core.splitIndex=false")
-            git.read_output(*within, "-c", "core.ignoreStat=false", "read-tree", commit, extra_env=env)
-            modified = git.read_nul_separated_output(*within, "ls-files", "-z", "--modified", extra_env=env)
-            others = git.read_nul_separated_output(*within, "ls-files", "-z", "--others", extra_env=env)
+            runner.read_git(*within, "-c", "core.ignoreStat=false", "read-tree", commit, extra_env=env)
+            modified = runner.read_git_entries(*within, "ls-files", "-z", "--modified", extra_env=env)
+            others = runner.read_git_entries(*within, "ls-files", "-z", "--others", extra_env=env)
         return [name for name in modified if os.path.lexists(f"{self.folder}/{name}")], others
 
     def _find_git_folder(self) -> str:
@@ -250,7 +251,7 @@ class WorktreeJournal:
         return next((git_folder for git_folder, folder in links.items() if os.path.realpath(folder) == wanted), "")
 
     def _find_reason_to_keep_branch(self, entry: WorktreeJournalEntry) -> str:
-        repo = git.find_repository(self._top)
+        repo = repos.find_repository(self._top)
         if any(tree.branch == entry.branch for tree in (repo.main, *repo.linked)):
             return "it is checked out elsewhere"
         if entry.operation == REMOVAL and not is_commit_reachable_from_other_refs(
@@ -263,14 +264,14 @@ class WorktreeJournal:
 def is_commit_reachable_from_other_refs(top: str, branch: str, commit: str) -> bool:
     """Return whether another local branch, or a ref that sot-tui has saved, contains `commit`."""
     others = (f"--exclude={branch}", "--branches", *LASTING_REFS)
-    return not git.read_output(top, "rev-list", "-n1", commit, "--not", *others, "--")
+    return not runner.read_git(top, "rev-list", "-n1", commit, "--not", *others, "--")
 
 
 def delete_branch(top: str, branch: str, commit: str) -> None:
     """Delete a branch and its settings, but only if it is still at `commit`. Raises RefusedError otherwise."""
-    deletion = git.run(
-        top, "update-ref", "-d", git.to_full_ref_name(branch), commit, timeout=git.WRITE_TIMEOUT_S, detached=True
+    deletion = runner.run_git(
+        top, "update-ref", "-d", repos.to_full_ref_name(branch), commit, timeout=runner.WRITE_TIMEOUT_S, detached=True
     )
     if not deletion.ok:
         raise RefusedError(deletion.error)
-    git.run(top, "config", "--local", "--remove-section", f"branch.{branch}", detached=True)  # it rarely has any
+    runner.run_git(top, "config", "--local", "--remove-section", f"branch.{branch}", detached=True)  # it rarely has any

@@ -5,18 +5,17 @@ import os
 from sot_tui.base.errors import SotError, describe_error
 from sot_tui.comm import registry
 from sot_tui.comm.registry import Registry
-from sot_tui.git import git, worktree_journal, worktrees
+from sot_tui.git import repos, runner, worktree_journal, worktrees
 from sot_tui.git.branches import base_branch, landed, refs
 from sot_tui.git.branches.operations import read_operation
-from sot_tui.git.git import Repository
-from sot_tui.git.timed_process import GitReader
-from sot_tui.git.worktrees import UncommittedFileCounts, Worktree, WorktreeState
+from sot_tui.git.runner import GitReader
+from sot_tui.git.worktrees import Repository, UncommittedFileCounts, Worktree, WorktreeState
 
 
 def find_base_branch(repo: Repository, tree: Worktree, *, with_dropped: bool = False) -> base_branch.BaseBranch:
     """Return the base branch of a linked worktree. Raises SotError if git fails."""
     git_folder = worktrees.read_gitdir_from_dot_git_file(tree.path)
-    finder = base_branch.BaseBranchFinder(GitReader(repo.main.path), git.find_common_git_folder(repo.main.path))
+    finder = base_branch.BaseBranchFinder(GitReader(repo.main.path), repos.find_common_git_folder(repo.main.path))
     # Git lists a branch without commits with an id of zeros.
     head = tree.head if tree.head.strip("0") else ""
     origin = base_branch.read_worktree_origin(git_folder) if git_folder else None
@@ -56,7 +55,7 @@ def read_worktree_state(
     if original := _find_original(repo, tree):
         return state.replace(error=f"it belongs to {original}, of which this project is a copy")
     try:
-        git_folder = git.find_git_folder(tree.path) or git.read_output(tree.path, "rev-parse", "--absolute-git-dir")
+        git_folder = repos.find_git_folder(tree.path) or runner.read_git(tree.path, "rev-parse", "--absolute-git-dir")
         state = state.replace(
             origin=base_branch.read_worktree_origin(git_folder),
             operation=read_operation(tree.path, git_folder),
@@ -79,7 +78,7 @@ def _find_original(repo: Repository, tree: Worktree) -> str | None:
     if not os.path.isfile(f"{git_folder}/commondir"):
         return None
     common = os.path.realpath(f"{git_folder}/../..")
-    return None if common == git.find_common_git_folder(repo.main.path) else common.removesuffix("/.git")
+    return None if common == repos.find_common_git_folder(repo.main.path) else common.removesuffix("/.git")
 
 
 def _find_name_before_rename(repo: Repository, state: WorktreeState) -> str:
@@ -112,7 +111,7 @@ def _add_uncommitted_counts_to_state(repo: Repository, state: WorktreeState) -> 
     interrupted = find_interrupted_operation(repo, state.tree.path)
     if interrupted:
         return state.replace(interrupted=interrupted, changes=UncommittedFileCounts(), blocking_ignored=())
-    status = git.read_output(
+    status = runner.read_git(
         state.tree.path, "status", "--porcelain=v1", "-z", "--ignored", "--untracked-files=normal",
         "--ignore-submodules=none",
     )  # fmt: skip

@@ -47,6 +47,24 @@ class Worktree(Record):
     """Whether git reports that its folder is gone."""
 
 
+class Repository(Record):
+    """A git repository with its main and linked worktrees."""
+
+    main: Worktree
+    linked: tuple[Worktree, ...]
+
+    @property
+    def project_path(self) -> str:
+        """Return the path that worktrees are named after.
+
+        That is the main worktree's path, or `api` for the bare clones `api/.bare` and `api.git`.
+        """
+        if not self.main.bare:
+            return self.main.path
+        parent, name = os.path.split(self.main.path)
+        return parent if name in {".bare", ".git"} else self.main.path.removesuffix(".git")
+
+
 class WorktreeOrigin(Record):
     """The branch and commit from which `worktree-new` created a worktree."""
 

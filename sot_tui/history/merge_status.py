@@ -11,9 +11,9 @@ from contextlib import suppress
 from sot_tui.base.errors import SotError, UnreadableError
 from sot_tui.base.paths import split_worktree_path
 from sot_tui.base.records import Record
-from sot_tui.git import checkout, git
+from sot_tui.git import checkout, repos, runner
 from sot_tui.git.branches import landed, refs as branch_refs
-from sot_tui.git.timed_process import GitReader
+from sot_tui.git.runner import GitReader
 
 MERGED = "merged"
 NOT_MERGED = "not merged"
@@ -57,7 +57,7 @@ class BranchMergeHistory:
         self._unmerged: set[str] = set()
         try:
             work_tree = checkout.find_checkout(self.project)
-            self.project = git.find_repository(work_tree.top).project_path
+            self.project = repos.find_repository(work_tree.top).project_path
             self.top = removed_top or work_tree.top
             if not removed_top and name in {"", "HEAD", work_tree.branch}:
                 name = work_tree.branch
@@ -143,7 +143,7 @@ class BranchMergeHistory:
 
 
 def _run_git(folder: str, *args: str) -> str:
-    result = git.run(folder, "-c", "log.showSignature=false", *args)
+    result = runner.run_git(folder, "-c", "log.showSignature=false", *args)
     if not result.ok:
         raise UnreadableError(result.error)
     return os.fsdecode(result.out)

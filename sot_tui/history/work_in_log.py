@@ -14,7 +14,7 @@ from sot_tui.comm.report_line import find_report
 from sot_tui.fleet.checks.turn_end import get_turn_end
 from sot_tui.fleet.queries.agent_log import find_transcript
 from sot_tui.fleet.roster import get_roster
-from sot_tui.git import git
+from sot_tui.git import runner
 lazy from sot_tui.comm.home import CommHome
 lazy from sot_tui.fleet.agent_view import AgentView
 lazy from sot_tui.fleet.values.fleet import Fleet
@@ -43,7 +43,7 @@ def find_editors(
 
     Only an editing tool's successful calls since the last commit count. What a shell command wrote is not known.
     """
-    committed_at = git.read_output_or_empty(top, "log", "-1", "--no-show-signature", "--format=%ct", "HEAD", "--")
+    committed_at = runner.read_git_or_empty(top, "log", "-1", "--no-show-signature", "--format=%ct", "HEAD", "--")
     if not committed_at.isdecimal():
         return {}
     editors: dict[str, tuple[str, ...]] = {}

@@ -4,7 +4,7 @@ from collections.abc import Iterable, Sequence
 
 from sot_tui.base.plurals import pluralize
 from sot_tui.base.text import sanitize_line
-from sot_tui.git import git
+from sot_tui.git import runner
 from sot_tui.git.diff import reveal_hidden_characters
 from sot_tui.git.merges.wording import describe_updated_folder
 from sot_tui.git.untrusted import patches, runnable_changes
@@ -25,7 +25,7 @@ def describe_arrival(
     runnable = runnable_changes.classify_changes(state.folder or project, offer.old, offer.new)
     files = patches.read_file_diffs(project, offer.old, offer.new, runnable)
     log = ("rev-list", "--topo-order", "--reverse", "--format=>%s", f"{offer.old}..{offer.new}")
-    subjects = [line[1:] for line in git.read_output(project, *log).split("\n") if line.startswith(">")]
+    subjects = [line[1:] for line in runner.read_git(project, *log).split("\n") if line.startswith(">")]
     unlisted = len(subjects) - _LISTED_COMMITS
     updates = describe_updated_folder(state.folder, is_interrupted=state.interrupted)
     facts = (

@@ -15,7 +15,7 @@ from sot_tui.base.text import sanitize_line
 from sot_tui.client.machines import git_access, stored
 from sot_tui.client.machines.daemon_connection import RemoteDaemonConnection
 from sot_tui.client.machines.status import MachineUnreachable
-from sot_tui.git import git
+from sot_tui.git import runner
 from sot_tui.git.merges import hooks
 from sot_tui.git.merges.pending.offers import OFFERED_REFS
 from sot_tui.servers import partial_clones, shallow_clones
@@ -38,7 +38,9 @@ class Server:
         self.name = machine.name
         self._machine = machine
         self._why_not_user = why_not_user
-        self.engine = RemoteDaemonConnection(home, os.environ, machine, why_not_user, response_secs=git.WRITE_TIMEOUT_S)
+        self.engine = RemoteDaemonConnection(
+            home, os.environ, machine, why_not_user, response_secs=runner.WRITE_TIMEOUT_S
+        )
 
     def __enter__(self) -> Self:
         return self
@@ -107,7 +109,7 @@ class Server:
         environ |= extra_env or {}
         settings = ("-c", "fetch.fsckObjects=true", "-c", "gc.auto=0", "-c", "maintenance.auto=false")
         options = (*hooks.list_options_without_hooks(project), *settings)
-        result = git.run(project, *options, *args, timeout=git.WRITE_TIMEOUT_S, extra_env=environ)
+        result = runner.run_git(project, *options, *args, timeout=runner.WRITE_TIMEOUT_S, extra_env=environ)
         if result.ok:
             return
         greeting = self.require_git()

@@ -9,7 +9,7 @@ from collections.abc import Mapping
 
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
-from sot_tui.git import copies, git
+from sot_tui.git import copies, runner
 from sot_tui.git.copies import ProjectCopy
 from sot_tui.git.merges.pending import offers
 from sot_tui.notify import settings as push_settings
@@ -32,8 +32,8 @@ def create_copy(folder: str, copy: ProjectCopy, object_format: str) -> None:
     draft = f"{folder}.new-{os.urandom(4).hex()}"
     os.makedirs(draft)
     try:
-        git.read_output(draft, "init", "--quiet", f"--object-format={object_format}", extra_env=_PLAIN_REFS)
-        git.read_output(draft, "config", "receive.shallowUpdate", "true")  # home may have a shallow clone
+        runner.read_git(draft, "init", "--quiet", f"--object-format={object_format}", extra_env=_PLAIN_REFS)
+        runner.read_git(draft, "config", "receive.shallowUpdate", "true")  # home may have a shallow clone
         copies.write_copy(f"{draft}/.git", copy)
         offers.replace_offer(os.environ, folder, None)  # that of a copy which was deleted from this folder
         os.rename(draft, folder)
@@ -45,7 +45,7 @@ def discard_empty_copy(folder: str, copy: ProjectCopy) -> bool:
     """Remove a project's copy unless it holds a commit or a file. Return whether it was removed."""
     if not _is_copy_of(folder, copy) or os.listdir(folder) != [".git"]:
         return False
-    if git.read_output(folder, "rev-list", "--all", "--reflog", "--indexed-objects", "--objects", "--max-count=1"):
+    if runner.read_git(folder, "rev-list", "--all", "--reflog", "--indexed-objects", "--objects", "--max-count=1"):
         return False
     # As in `create_copy`, an interruption must leave no half of a repository in its place.
     discarded = f"{folder}.old-{os.urandom(4).hex()}"
@@ -80,7 +80,7 @@ def save_copied_file(folder: str, name: str, data: bytes) -> None:
     if os.path.realpath(path) != path or ".git" in name.lower().split("/") or not name.isprintable():
         raise RefusedError(f"{name} is not a file inside the project")
     # At home it may be ignored by a rule that is not committed. Here a task would then commit it.
-    if not git.run(folder, "check-ignore", "--quiet", "--", f"./{name}").ok:
+    if not runner.run_git(folder, "check-ignore", "--quiet", "--", f"./{name}").ok:
         os.makedirs(f"{folder}/.git/info", exist_ok=True)
         pattern = re.sub(r"[][*?\\ ]", r"\\\g<0>", name)
         with open(f"{folder}/.git/info/exclude", "a", encoding="utf-8") as rules:

@@ -10,7 +10,7 @@ from functools import cached_property
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.plurals import pluralize
-from sot_tui.git import git
+from sot_tui.git import repos, runner
 from sot_tui.git.merges import fast_forward, locking, plan as plans, records, target as targets
 from sot_tui.git.untrusted.values import Remedy
 from sot_tui.servers import arrival, gone_branches, moving, outcomes, plan_warnings, sending
@@ -91,7 +91,7 @@ class FetchedOffer:
         if not self._branch:
             raise RefusedError(self._explain_deleted_target())
         self._require_fetched()
-        common = git.find_common_git_folder(self._project)
+        common = repos.find_common_git_folder(self._project)
         with locking.lock_repository(self._context, common, self._project):
             if not self._find_branch_with_offer():
                 self._move_branch(common)
@@ -115,7 +115,7 @@ class FetchedOffer:
         if commit is None:
             return False
         if self._is_new_branch:
-            return git.is_known_ancestor(self._project, self._offer.old, commit)
+            return repos.is_known_ancestor(self._project, self._offer.old, commit)
         return commit == self._offer.old
 
     def _send_target(self, commit: str) -> Survey:
@@ -145,17 +145,17 @@ class FetchedOffer:
 
     def _find_branch_with_offer(self) -> str | None:
         """Return the branch on which the offer has landed here, if it has."""
-        merges = records.read_merge_records(self._context.home, git.find_common_git_folder(self._project))
+        merges = records.read_merge_records(self._context.home, repos.find_common_git_folder(self._project))
         chosen = (merge.target for merge in merges if merge.machine and merge.new == self._offer.new)
         for branch in filter(None, dict.fromkeys((self._target.present_name, *chosen))):
-            if git.is_known_ancestor(self._project, self._offer.new, f"refs/heads/{branch}"):
+            if repos.is_known_ancestor(self._project, self._offer.new, f"refs/heads/{branch}"):
                 return branch
         return None
 
     def _require_fetched(self) -> None:
         offer = self._offer
-        fetched = git.read_output_or_empty(self._project, "rev-parse", "-q", "--verify", f"{INCOMING_REFS}/{offer.new}")
-        if fetched != offer.new or not git.is_known_ancestor(self._project, offer.old, offer.new):
+        fetched = runner.read_git_or_empty(self._project, "rev-parse", "-q", "--verify", f"{INCOMING_REFS}/{offer.new}")
+        if fetched != offer.new or not repos.is_known_ancestor(self._project, offer.old, offer.new):
             raise RefusedError(f"What {self._server.name} sent is not built on your {self._target.name}")
 
     def _inspect_checkout(self) -> targets.TargetCheckout:
@@ -222,4 +222,4 @@ class FetchedOffer:
 
 def _is_branch_name(project: str, name: str) -> bool:
     is_plain = not name.startswith("-") and name != "HEAD"
-    return is_plain and git.run(project, "check-ref-format", f"refs/heads/{name}").ok
+    return is_plain and runner.run_git(project, "check-ref-format", f"refs/heads/{name}").ok

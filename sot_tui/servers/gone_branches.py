@@ -13,10 +13,10 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.base.plurals import pluralize
 from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
-from sot_tui.git import git, worktrees
+from sot_tui.git import runner, worktrees
 from sot_tui.git.branches import refs
 from sot_tui.git.merges import plan as plans
-from sot_tui.git.timed_process import GitReader
+from sot_tui.git.runner import GitReader
 lazy from sot_tui.servers.links import Link
 
 _MAX_TARGETS = 200
@@ -46,7 +46,7 @@ def find_sent_branch(link: Link, name: str) -> SentBranch:
     last_sent = link.commits.get(name)
     if new_name := _find_new_name(link.project, name, last_sent):
         return SentBranch(name, new_name, plans.read_branch_tip(link.project, new_name))
-    is_known = last_sent and git.run(link.project, "cat-file", "-e", f"{last_sent}^{{commit}}").ok
+    is_known = last_sent and runner.run_git(link.project, "cat-file", "-e", f"{last_sent}^{{commit}}").ok
     return SentBranch(name, None, last_sent if is_known else None)
 
 
@@ -72,12 +72,12 @@ def list_deleted_branches(link: Link) -> list[SentBranch]:
 def list_possible_targets(project: str) -> tuple[str, ...]:
     """List the user's own branches, the most recently changed first."""
     options = ("--sort=-committerdate", "--format=%(refname:lstrip=2)")
-    names = git.read_output(project, "for-each-ref", *options, "refs/heads").splitlines()
+    names = runner.read_git(project, "for-each-ref", *options, "refs/heads").splitlines()
     return tuple(name for name in names if not name.startswith(worktrees.BRANCH_PREFIX))[:_MAX_TARGETS]
 
 
 def describe_start(project: str, branch: SentBranch, start: str) -> str:
     """Say what a new branch has besides the tasks' work, if it starts at the commit `start` of a deleted branch."""
-    count = int(git.read_output(project, "rev-list", "--count", start, "--not", "--branches", "--"))
+    count = int(runner.read_git(project, "rev-list", "--count", start, "--not", "--branches", "--"))
     revived = f", with {pluralize(count, 'commit')} that no branch here has" if count else ""
     return f"At {start[:12]}, where {branch.name} was before you deleted it{revived}"

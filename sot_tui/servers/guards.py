@@ -6,7 +6,7 @@ Its functions raise SotError or OSError.
 from msgspec.structs import asdict
 
 from sot_tui.fleet.planned.guards import ProjectGuards
-from sot_tui.git import git, project as projects
+from sot_tui.git import project as projects, repos
 from sot_tui.git.working_copy import approval, question
 from sot_tui.servers import settings
 lazy from sot_tui.git.copies import ProjectCopy
@@ -18,7 +18,7 @@ def read_own_guards(project: str) -> ProjectGuards:
 
 
 def read_guards_of_copy(folder: str, copy: ProjectCopy) -> ProjectGuards:
-    common = git.find_common_git_folder(folder)
+    common = repos.find_common_git_folder(folder)
     guards = read_own_guards(folder)
     return guards.replace(
         unapproved=tuple(key for key, value in guards.settings if not approval.is_approved(common, value)),

@@ -2,7 +2,7 @@
 
 import shutil
 
-from sot_tui.git import git
+from sot_tui.git import runner
 
 _SKIP_DOWNLOADS = {
     "filter.lfs.clean": "git-lfs clean -- %f",
@@ -16,13 +16,13 @@ _NO_FILTER = dict.fromkeys(_SKIP_DOWNLOADS, "") | {"filter.lfs.required": "false
 
 
 def is_used(project: str, commit: str) -> bool:
-    return git.run(project, "grep", "-q", "-F", "filter=lfs", commit, "--", ":(glob)**/.gitattributes").ok
+    return runner.run_git(project, "grep", "-q", "-F", "filter=lfs", commit, "--", ":(glob)**/.gitattributes").ok
 
 
 def keep_pointers(copy: str) -> None:
     """Have git check out pointers in the copy, its worktrees and its scratch merges, which share its settings."""
     wanted = _SKIP_DOWNLOADS if shutil.which("git-lfs") else _NO_FILTER
-    entries = git.read_nul_separated_output(copy, "config", "--local", "--list", "-z")
+    entries = runner.read_git_entries(copy, "config", "--local", "--list", "-z")
     for key, value in wanted.items():
         if f"{key}\n{value}" not in entries:
-            git.read_output(copy, "config", "--local", "--replace-all", key, value)
+            runner.read_git(copy, "config", "--local", "--replace-all", key, value)

@@ -9,7 +9,7 @@ import os
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.program import shell_quote
 from sot_tui.base.text import short_hash
-from sot_tui.git import git
+from sot_tui.git import repos, runner
 from sot_tui.servers import links, outcomes
 from sot_tui.servers.links import Link
 from sot_tui.spawn import start_defaults
@@ -62,7 +62,7 @@ def require_project_folder(folder: str) -> None:
 
 def refuse_if_project_has_moved(project: str, machine: str) -> None:
     """Refuse if a project without a link has open tasks on the machine, and a link to there has lost its project."""
-    if machine not in outcomes.list_servers_with_open_tasks(git.find_common_git_folder(project)):
+    if machine not in outcomes.list_servers_with_open_tasks(repos.find_common_git_folder(project)):
         return
     for link in links.read_links(os.environ):
         if link.machine == machine and not os.path.lexists(link.project) and _may_have_sent(project, link):
@@ -71,5 +71,7 @@ def refuse_if_project_has_moved(project: str, machine: str) -> None:
 
 
 def _may_have_sent(project: str, link: Link) -> bool:
-    has_commit = (git.run(project, "cat-file", "-e", f"{commit}^{{commit}}").ok for commit in link.commits.values())
+    has_commit = (
+        runner.run_git(project, "cat-file", "-e", f"{commit}^{{commit}}").ok for commit in link.commits.values()
+    )
     return not link.commits or any(has_commit)

@@ -1,6 +1,6 @@
 """At home: moves a branch to the work that has arrived from a server. Raises SotError or OSError."""
 
-from sot_tui.git import git
+from sot_tui.git import repos, runner
 from sot_tui.git.merges import fast_forward, hooks, inspection, plan as plans, records, target as targets
 from sot_tui.git.untrusted import lfs
 from sot_tui.git.untrusted.values import Remedy
@@ -41,7 +41,7 @@ def move_branch(project: str, record: records.MergeRecord, folder: str, *, is_ne
     else:
         expected = "" if is_new else record.old
         update = ("update-ref", "-m", f"merge {source}", f"refs/heads/{record.target}", record.new, expected)
-        git.read_output(project, *options, *update)
-    for ref in git.read_output(project, "for-each-ref", "--format=%(refname)", INCOMING_REFS).split():
-        if git.is_known_ancestor(project, f"{ref}^", record.new):  # also an earlier attempt at these tasks
-            git.read_output(project, *options, "update-ref", "-d", ref)
+        runner.read_git(project, *options, *update)
+    for ref in runner.read_git(project, "for-each-ref", "--format=%(refname)", INCOMING_REFS).split():
+        if repos.is_known_ancestor(project, f"{ref}^", record.new):  # also an earlier attempt at these tasks
+            runner.read_git(project, *options, "update-ref", "-d", ref)

@@ -11,7 +11,7 @@ from collections.abc import Iterable
 from sot_tui.base.errors import SotError
 from sot_tui.base.text import sanitize_line, short_hash
 from sot_tui.fleet.planned.values import TITLE_CHARS
-from sot_tui.git import git
+from sot_tui.git import repos
 from sot_tui.git.outcomes.task_records import Outcome, TaskRecord, edit_task_records, read_task_records
 from sot_tui.servers import links
 from sot_tui.servers.links import Link
@@ -35,7 +35,7 @@ def _build_record(link: Link, task: ServerTask) -> TaskRecord:
 
 def record_server_tasks(link: Link, tasks: Iterable[ServerTask]) -> None:
     """Bring the records of a copy's tasks up to date. An open one that the server no longer has was cancelled."""
-    with edit_task_records(git.find_common_git_folder(link.project)) as editor:
+    with edit_task_records(repos.find_common_git_folder(link.project)) as editor:
         known = editor.records.by_id
         listed = set()
         changed = []
@@ -47,7 +47,7 @@ def record_server_tasks(link: Link, tasks: Iterable[ServerTask]) -> None:
                 continue  # only an undo or a reset here takes that back
             if task.outcome is not Outcome.LANDED:
                 changed.append(record)
-            elif task.result and git.is_known_ancestor(link.project, task.result, f"refs/heads/{task.target}"):
+            elif task.result and repos.is_known_ancestor(link.project, task.result, f"refs/heads/{task.target}"):
                 changed.append(record.replace(target=task.target.lstrip("-"), commit=task.result, result=task.result))
         unlisted = [record for record in _select_open_tasks(editor.records) if record.id not in listed]
         cancelled = [record for record in unlisted if find_server_of_task(record) == link.machine]
@@ -57,7 +57,7 @@ def record_server_tasks(link: Link, tasks: Iterable[ServerTask]) -> None:
 def record_landed_tasks(link: Link, tasks: Iterable[ServerTask], branch: str, commit: str) -> None:
     """Record a landing at once, since the server may not be reached again before the next plan."""
     landed = (task.replace(outcome=Outcome.LANDED, changed_at=time.time()) for task in tasks)
-    with edit_task_records(git.find_common_git_folder(link.project)) as editor:
+    with edit_task_records(repos.find_common_git_folder(link.project)) as editor:
         editor.save(
             *(_build_record(link, task).replace(target=branch, commit=commit, result=commit) for task in landed)
         )

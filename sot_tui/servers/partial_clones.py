@@ -7,7 +7,7 @@ from collections.abc import Sequence
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.text import sanitize_line
-from sot_tui.git import git, project as projects
+from sot_tui.git import project as projects, runner
 from sot_tui.servers import shallow_clones
 lazy from sot_tui.servers.values import Survey
 
@@ -34,9 +34,9 @@ def list_missing_objects(project: str, commit: str, survey: Survey) -> list[str]
     revisions = "".join((f"{commit}\n", *(f"^{known}\n" for known in survey.held_commits)))
     options = ("--objects", "--missing=print", "--quiet", "--ignore-missing", "--stdin")
     with shallow_clones.cut_history(project, survey.shallow_commits) as cut:
-        listing = git.run(
+        listing = runner.run_git(
             project, "--no-replace-objects", "rev-list", *options,
-            stdin_data=revisions.encode(), timeout=git.WRITE_TIMEOUT_S, extra_env=cut,
+            stdin_data=revisions.encode(), timeout=runner.WRITE_TIMEOUT_S, extra_env=cut,
         )  # fmt: skip
     if not listing.ok:
         raise RefusedError(listing.error)
@@ -64,7 +64,9 @@ def _fetch_objects(project: str, remotes: Sequence[str], objects: Sequence[str])
     request = "".join(f"{name}\n" for name in objects).encode()
     problems = []
     for remote in remotes:
-        result = git.run(project, *_FETCH_OBJECTS, "--", remote, stdin_data=request, timeout=git.WRITE_TIMEOUT_S)
+        result = runner.run_git(
+            project, *_FETCH_OBJECTS, "--", remote, stdin_data=request, timeout=runner.WRITE_TIMEOUT_S
+        )
         if result.ok:
             return f"{remote} did not send them"
         problems.append(f"they cannot be downloaded from {remote}: {result.error.removeprefix('fatal: ')}")

@@ -7,7 +7,7 @@ from contextlib import suppress
 from sot_tui.base.errors import SotError
 from sot_tui.fleet.planned.guards import compare_projects
 from sot_tui.fleet.planned.warnings import guards as guard_warnings, servers as warnings
-from sot_tui.git import git
+from sot_tui.git import runner
 from sot_tui.git.branches import start_point
 from sot_tui.git.working_copy import question
 from sot_tui.git.worktrees import join_names_with_limit
@@ -72,7 +72,7 @@ def _warn_of_secrets(machine: str, lacking: Secrets, survey: Survey) -> PlanWarn
 
 def _warn_of_what_git_leaves_out(machine: str, branch: ProjectBranch) -> Iterator[PlanWarning]:
     project = branch.project
-    submodules = git.read_output_or_empty(
+    submodules = runner.read_git_or_empty(
         project, "config", "--blob", f"{branch.commit}:.gitmodules", "--get-regexp", r"^submodule\..*\.path$"
     )
     if submodules:
@@ -80,7 +80,7 @@ def _warn_of_what_git_leaves_out(machine: str, branch: ProjectBranch) -> Iterato
         yield warnings.warn_of_submodules(machine, names)
     if lfs.is_used(project, branch.commit):
         yield warnings.warn_of_lfs(machine)
-    if git.read_output_or_empty(project, "config", "--type=bool", "commit.gpgsign") == "true":
+    if runner.read_git_or_empty(project, "config", "--type=bool", "commit.gpgsign") == "true":
         yield warnings.warn_of_signing(machine)
 
 
@@ -103,7 +103,7 @@ def warn_of_clone(server: Server, own_folder: str, clone: str, base: str, list_p
     list_path = "" if list_path.startswith(("/", "..")) else list_path
     survey = server.survey(SurveyQuestion(clone, base, list_path=list_path))
     known = ("rev-list", "--no-walk", "--ignore-missing", *survey.commits, "--")
-    if not (survey.commits and git.read_output(branch.project, *known)):
+    if not (survey.commits and runner.read_git(branch.project, *known)):
         return []
     lacks = []
     if count := proposing.count_unsent_commits(branch, survey):

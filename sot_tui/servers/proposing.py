@@ -6,7 +6,7 @@ from contextlib import suppress
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
 from sot_tui.comm import names
-from sot_tui.git import git
+from sot_tui.git import runner
 from sot_tui.servers import links, lost_copies, partial_clones, secrets, sending, shallow_clones
 from sot_tui.servers.links import Link
 from sot_tui.servers.sending import ProjectBranch
@@ -23,7 +23,7 @@ def count_unsent_commits(branch: ProjectBranch, survey: Survey) -> int:
     known = (f"^{commit}" for commit in survey.held_commits)
     count = ("--no-replace-objects", "rev-list", "--count", "--ignore-missing")  # a transfer ignores replacements too
     with shallow_clones.cut_history(branch.project, survey.shallow_commits) as cut:
-        return int(git.read_output(branch.project, *count, branch.commit, *known, "--", extra_env=cut))
+        return int(runner.read_git(branch.project, *count, branch.commit, *known, "--", extra_env=cut))
 
 
 def _name_home(home: CommHome) -> str:

@@ -10,7 +10,7 @@ from contextlib import suppress
 
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.plurals import pluralize
-from sot_tui.git import checkout, copies, git
+from sot_tui.git import checkout, copies, repos, runner
 from sot_tui.git.decisions import guard
 from sot_tui.git.merges import (
     fast_forward,
@@ -36,7 +36,7 @@ lazy from sot_tui.git.merges.context import MergeContext
 def find_undone_landing(update: BranchUpdate) -> str | None:
     """Return the commit at which the copy's branch is, if that is the result of a landing that home has undone."""
     tip = plans.read_branch_tip(update.folder, update.branch)
-    return tip if tip in update.undone and not git.is_known_ancestor(update.folder, tip, update.commit) else None
+    return tip if tip in update.undone and not repos.is_known_ancestor(update.folder, tip, update.commit) else None
 
 
 def receive_branch(context: MergeContext, update: BranchUpdate) -> dict[str, str]:
@@ -57,7 +57,7 @@ def receive_branch(context: MergeContext, update: BranchUpdate) -> dict[str, str
         offer = offers.read_offers(os.environ).get(folder)
         if offer is None:
             return {}
-        if not git.is_known_ancestor(folder, offer.new, update.commit):
+        if not repos.is_known_ancestor(folder, offer.new, update.commit):
             if _is_outdated(context, offer):
                 offering.end_offer(folder)
             return {}
@@ -71,64 +71,64 @@ def receive_branch(context: MergeContext, update: BranchUpdate) -> dict[str, str
 
 
 def _list_incoming_refs(folder: str) -> list[str]:
-    return git.read_output(folder, "for-each-ref", "--format=%(refname)", INCOMING_REFS).split()
+    return runner.read_git(folder, "for-each-ref", "--format=%(refname)", INCOMING_REFS).split()
 
 
 def _keep_only_incoming_ref(folder: str, commit: str) -> None:
     """Keep one ref that home knows. Otherwise git sends the whole history again once the branch has own commits."""
     kept = f"{INCOMING_REFS}/{commit}"
-    git.read_output(folder, "update-ref", kept, commit)
+    runner.read_git(folder, "update-ref", kept, commit)
     for ref in _list_incoming_refs(folder):
         if ref != kept:
-            git.read_output(folder, "update-ref", "-d", ref)
+            runner.read_git(folder, "update-ref", "-d", ref)
 
 
 def _check_out_first_branch(folder: str, branch: str, commit: str) -> None:
     if os.listdir(folder) != [".git"]:
         for ref in _list_incoming_refs(folder):
             _delete_files_of_failed_checkout(folder, ref)
-    result = git.run(folder, "checkout", "--quiet", "-B", branch, commit, "--", timeout=git.WRITE_TIMEOUT_S)
+    result = runner.run_git(folder, "checkout", "--quiet", "-B", branch, commit, "--", timeout=runner.WRITE_TIMEOUT_S)
     if not result.ok:
         raise RefusedError(result.error)
 
 
 def _delete_files_of_failed_checkout(folder: str, ref: str) -> None:
     """Delete the untracked files that are exactly as in `ref`. Git would refuse to overwrite them."""
-    untracked = set(git.read_nul_separated_output(folder, "ls-files", "--others", "-z"))
+    untracked = set(runner.read_git_entries(folder, "ls-files", "--others", "-z"))
     with tempfile.TemporaryDirectory() as temporary:
         index = {"GIT_INDEX_FILE": f"{temporary}/index"}
-        git.read_output(folder, "read-tree", ref, extra_env=index)
-        sent = set(git.read_nul_separated_output(folder, "ls-files", "-z", extra_env=index))
-        edited = set(git.read_nul_separated_output(folder, "ls-files", "--modified", "-z", extra_env=index))
+        runner.read_git(folder, "read-tree", ref, extra_env=index)
+        sent = set(runner.read_git_entries(folder, "ls-files", "-z", extra_env=index))
+        edited = set(runner.read_git_entries(folder, "ls-files", "--modified", "-z", extra_env=index))
     for name in (untracked & sent) - edited:
         os.unlink(f"{folder}/{name}")
 
 
 def _move_branch(context: MergeContext, update: BranchUpdate) -> None:
     folder, branch, commit = update.folder, update.branch, update.commit
-    git.read_output(folder, "rev-parse", "--verify", f"{commit}^{{commit}}")
+    runner.read_git(folder, "rev-parse", "--verify", f"{commit}^{{commit}}")
     tip = plans.read_branch_tip(folder, branch)
     if tip == commit:
         return
-    if not git.run(folder, "rev-parse", "-q", "--verify", "HEAD").ok:  # the first branch is the one to check out
+    if not runner.run_git(folder, "rev-parse", "-q", "--verify", "HEAD").ok:  # the first branch is the one to check out
         _check_out_first_branch(folder, branch, commit)
         return
     own_count = count_own_commits(folder, branch, commit, require_copy(folder).sent.get(branch))
     if own_count and not update.sets_own_work_aside:
         raise RefusedError(f"its {branch} has {pluralize(own_count, 'commit')} of its own")
     changes = inspection.list_changed_paths(folder, tip, commit) if tip else ()
-    state = targets.inspect_target_checkout(git.find_repository(folder), branch, changes, context.list_occupants())
+    state = targets.inspect_target_checkout(repos.find_repository(folder), branch, changes, context.list_occupants())
     if state.blocker:
         raise RefusedError(state.blocker)
     if state.interrupted:
         fast_forward.undo_interrupted_fast_forward(state.folder)
     kept = name_branch_for_own_work(branch, tip)
     if own_count and plans.read_branch_tip(folder, kept) != tip:
-        git.read_output(folder, "branch", "--no-track", kept, tip)
+        runner.read_git(folder, "branch", "--no-track", kept, tip)
     if state.folder:
         fast_forward.rewind_branch(state.folder, branch, tip, commit, "sent from home")
     else:
-        git.read_output(folder, "update-ref", "-m", "sent from home", f"refs/heads/{branch}", commit, tip)
+        runner.read_git(folder, "update-ref", "-m", "sent from home", f"refs/heads/{branch}", commit, tip)
 
 
 def _is_outdated(context: MergeContext, offer: Offer) -> bool:
@@ -140,7 +140,7 @@ def _is_outdated(context: MergeContext, offer: Offer) -> bool:
 
 
 def _is_as_offered(task: OfferedTask) -> bool:
-    return os.path.isdir(task.folder) and git.read_output_or_empty(task.folder, "rev-parse", "HEAD") == task.tip
+    return os.path.isdir(task.folder) and runner.read_git_or_empty(task.folder, "rev-parse", "HEAD") == task.tip
 
 
 def _record_landing(context: MergeContext, offer: Offer, branch: str) -> None:

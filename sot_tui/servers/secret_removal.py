@@ -9,7 +9,7 @@ from collections.abc import Mapping
 
 from sot_tui.base import paths
 from sot_tui.base.errors import SotError, describe_error
-from sot_tui.git import git, side_folders
+from sot_tui.git import repos, runner, side_folders
 from sot_tui.git.working_copy import disposable
 from sot_tui.servers.creating import require_copy
 from sot_tui.servers.surveying import digest_file
@@ -22,8 +22,8 @@ def remove_secrets(environ: Mapping[str, str], folder: str) -> tuple[Secrets, tu
     Returns what was deleted, and each path that stays with its reason.
     """
     copy = require_copy(folder)
-    worktrees = [os.path.realpath(tree.path) for tree in git.find_repository(folder).linked]
-    scratch = side_folders.get_path(side_folders.SCRATCH, git.find_common_git_folder(folder))
+    worktrees = [os.path.realpath(tree.path) for tree in repos.find_repository(folder).linked]
+    scratch = side_folders.get_path(side_folders.SCRATCH, repos.find_common_git_folder(folder))
     scratch_checkouts = glob.glob(f"{glob.escape(scratch)}/work/*", include_hidden=True)
     removed = []
     kept = []
@@ -58,7 +58,7 @@ def _delete_unless_edited(checkout: str, name: str, sent_digest: str, *, is_scra
         # A worktree may have got an earlier version than the last that was sent.
         if not (is_as_sent or disposable.DisposableFiles(checkout).covers_untracked(name)):
             return "it was edited there"
-        if git.read_output(checkout, "--literal-pathspecs", "ls-files", "--", name):
+        if runner.read_git(checkout, "--literal-pathspecs", "ls-files", "--", name):
             return "it was added to git there"
     os.unlink(path)
     return ""

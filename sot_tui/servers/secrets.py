@@ -12,7 +12,7 @@ from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.json_values import JsonDecodingError, decode_value
 from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
-from sot_tui.git import git, ignored_files
+from sot_tui.git import ignored_files, runner
 from sot_tui.notify import settings as push_settings
 from sot_tui.servers import links, lost_copies
 from sot_tui.servers.links import Link
@@ -72,7 +72,7 @@ def _list_denied_only_here(project: str, names: list[str]) -> set[str]:
         for settings in (name for table in catalog.BUILT_IN.values() for name in table.project_settings):
             os.makedirs(os.path.dirname(f"{folder}/{settings}"), exist_ok=True)
             with open(f"{folder}/{settings}", "wb") as file:
-                file.write(git.run(project, "show", f"HEAD:{settings}").out)
+                file.write(runner.run_git(project, "show", f"HEAD:{settings}").out)
         denied_there = DeniedFiles(AgentInProject("", {"HOME": f"{folder}/home"}, (), (folder,), (folder,)))
     return {name for name in denied_names if name not in denied_there}
 

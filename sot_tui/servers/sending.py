@@ -5,7 +5,7 @@ import os
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.plurals import pluralize
 from sot_tui.base.records import Record
-from sot_tui.git import git
+from sot_tui.git import repos, runner
 from sot_tui.git.merges import plan as plans, undo
 from sot_tui.servers import gone_branches, links, lost_copies, outcomes, settings
 from sot_tui.servers.links import Link
@@ -33,7 +33,7 @@ class ProjectBranch(Record):
 
 def find_branch(folder: str, name: str = "") -> ProjectBranch:
     """Return the branch `name` of the project that `folder` is in; by default that of its main checkout."""
-    if not git.run(folder, "rev-parse", "--git-dir").ok:
+    if not runner.run_git(folder, "rev-parse", "--git-dir").ok:
         raise RefusedError(f"only a git repository can be sent to another machine, and {folder} is in none")
     repo = plans.find_repository(folder)
     name = name or repo.main.branch
@@ -59,7 +59,7 @@ def require_link(folder: str, machine: str) -> Link:
 def find_divergence(machine: str, branch: ProjectBranch, survey: Survey) -> DivergedError | None:
     """Return the error to raise if the copy's branch has commits of its own, which the user has not brought here."""
     tip = survey.tip
-    if not (survey.own_commit_count and tip) or git.is_known_ancestor(branch.project, tip, branch.commit):
+    if not (survey.own_commit_count and tip) or repos.is_known_ancestor(branch.project, tip, branch.commit):
         return None
     own = pluralize(survey.own_commit_count, "commit")
     return DivergedError(
@@ -145,7 +145,7 @@ def _replace_base(server: Server, link: Link, base: ProjectBranch, *, sets_own_w
     The link keeps the commit that the base really had, so a later landing on a new branch can still start from there.
     """
     before = _survey_branch(server, link, base, sets_own_work_aside=sets_own_work_aside)
-    if before.tip and not git.is_known_ancestor(link.project, before.tip, base.commit):
+    if before.tip and not repos.is_known_ancestor(link.project, before.tip, base.commit):
         sent_settings = settings.list_settings(link.project)
         update = BranchUpdate(link.copy, base.name, base.commit, sent_settings, sets_own_work_aside=sets_own_work_aside)
         _update_branch(server, link, update, before)
@@ -153,4 +153,4 @@ def _replace_base(server: Server, link: Link, base: ProjectBranch, *, sets_own_w
 
 def _list_undone(branch: ProjectBranch) -> tuple[str, ...]:
     options = ("--format=%(objectname)", "--sort=-committerdate", f"--count={_MAX_UNDONE}")
-    return tuple(git.read_output(branch.project, "for-each-ref", *options, f"{undo.UNDONE_REFS}/{branch.name}").split())
+    return tuple(runner.read_git(branch.project, "for-each-ref", *options, f"{undo.UNDONE_REFS}/{branch.name}").split())

@@ -2,7 +2,7 @@
 
 import os
 
-from sot_tui.git import copies, git, project as projects
+from sot_tui.git import copies, project as projects, runner
 from sot_tui.git.copies import ProjectCopy
 from sot_tui.git.merges import plan as plans
 
@@ -35,7 +35,7 @@ def apply_settings(folder: str, copy: ProjectCopy, sent: dict[str, str]) -> None
     for key, value in sent.items():
         current = _read_setting(folder, key)
         if current != value and not _is_edit(current, copy, key):
-            git.read_output(folder, "config", "--local", "--replace-all", "--", key, value)
+            runner.read_git(folder, "config", "--local", "--replace-all", "--", key, value)
     if sent != copy.settings:
         copies.write_copy(f"{folder}/.git", copy.replace(settings=sent))
 
@@ -45,7 +45,7 @@ def was_edited_in_copy(folder: str, copy: ProjectCopy, key: str) -> bool:
 
 
 def _read_setting(folder: str, key: str) -> str | None:
-    present = git.run(folder, "config", "--local", "--get", "--", key)
+    present = runner.run_git(folder, "config", "--local", "--get", "--", key)
     return os.fsdecode(present.out).removesuffix("\n") if present.ok else None
 
 

@@ -11,12 +11,12 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 
 from sot_tui.base.disk import Disk
-from sot_tui.git import git
+from sot_tui.git import repos
 
 
 def list_shallow_commits(folder: str) -> tuple[str, ...]:
     """List the commits whose parents a repository lacks."""
-    listing = Disk().read_if_exists(f"{git.find_common_git_folder(folder)}/shallow") or b""
+    listing = Disk().read_if_exists(f"{repos.find_common_git_folder(folder)}/shallow") or b""
     return tuple(listing.decode("ascii", "replace").split())
 
 

@@ -11,7 +11,7 @@ from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.base.text import short_hash
 from sot_tui.fleet.planned.task_file import read_task_file
 from sot_tui.fleet.planned.values import MAX_TASKS
-from sot_tui.git import copies, git
+from sot_tui.git import copies, repos, runner
 from sot_tui.git.branches import start_point
 from sot_tui.git.copies import ProjectCopy
 from sot_tui.git.merges import plan as plans, undo
@@ -65,17 +65,17 @@ def survey_folder(
     survey = Survey(folder, is_free(folder), has_phone=has_phone)
     if not os.path.lexists(f"{folder}/.git"):
         return survey
-    common = git.find_common_git_folder(folder)
+    common = repos.find_common_git_folder(folder)
     survey = survey.replace(
         commits=_list_newest_commits(folder, question.branch),
-        has_commits=bool(git.read_output(folder, "for-each-ref", "--count=1", "refs/heads")),
+        has_commits=bool(runner.read_git(folder, "for-each-ref", "--count=1", "refs/heads")),
         files=tuple(name for name in question.files if os.path.lexists(f"{folder}/{name}")),
         list_fingerprint=fingerprint_list(f"{folder}/{question.list_path}"),
     )
     copy = copies.read_copy(common)
     if copy is None:
         return survey
-    if question.undo_commit and survey.tip and git.is_known_ancestor(folder, question.undo_commit, survey.tip):
+    if question.undo_commit and survey.tip and repos.is_known_ancestor(folder, question.undo_commit, survey.tip):
         survey = survey.replace(undo_blocker=undo.plan_undo(home, folder, occupants, is_for_home=True).blocker)
     records = judging.read_current_records(common)
     open_targets = {record.target for record in records if record.outcome is Outcome.OPEN}
@@ -97,7 +97,7 @@ def survey_folder(
 
 
 def read_object_format(folder: str) -> str:
-    return git.read_output(folder, "rev-parse", "--show-object-format")
+    return runner.read_git(folder, "rev-parse", "--show-object-format")
 
 
 def count_own_commits(folder: str, branch: str, *sent: str | None) -> int:
@@ -106,7 +106,7 @@ def count_own_commits(folder: str, branch: str, *sent: str | None) -> int:
     if not tip:
         return 0
     known = (f"^{commit}" for commit in sent if commit)
-    return int(git.read_output(folder, "rev-list", "--count", "--ignore-missing", tip, *known, "--"))
+    return int(runner.read_git(folder, "rev-list", "--count", "--ignore-missing", tip, *known, "--"))
 
 
 def _list_newest_commits(folder: str, branch: str) -> tuple[str, ...]:
@@ -115,11 +115,11 @@ def _list_newest_commits(folder: str, branch: str) -> tuple[str, ...]:
         start = start_point.choose_start_point(folder, branch, may_fetch=False)
     except start_point.NoBaseError:
         return ()
-    return tuple(git.read_output(folder, "rev-list", f"--max-count={_LISTED_COMMITS}", start.commit, "--").split())
+    return tuple(runner.read_git(folder, "rev-list", f"--max-count={_LISTED_COMMITS}", start.commit, "--").split())
 
 
 def _list_tips(folder: str, copy: ProjectCopy) -> tuple[str, ...]:
-    tips = git.read_output(folder, "rev-list", "--no-walk", "--ignore-missing", "--all", *copy.sent.values(), "--")
+    tips = runner.read_git(folder, "rev-list", "--no-walk", "--ignore-missing", "--all", *copy.sent.values(), "--")
     return tuple(tips.split()[:_LISTED_TIPS])
 
 

@@ -5,7 +5,7 @@ project's set-up does not run on them at all.
 """
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.git import checkout, git, project as projects, worktrees
+from sot_tui.git import checkout, project as projects, repos, runner, worktrees
 from sot_tui.git.checks.output import pick_failure_line
 from sot_tui.git.merges import dry_run, hooks, inspection, plan as plans, wording, workbench
 from sot_tui.git.merges.commits import CommitsToMerge
@@ -26,14 +26,14 @@ class ArrivedWork:
         self._project = project
         self._branch = branch
         self._offer = offer
-        self._common = git.find_common_git_folder(project)
+        self._common = repos.find_common_git_folder(project)
         self._config_entries = projects.read_git_config(project)
         self._hooks = hooks.find_hooks(
             project, self._common, dict(self._config_entries), offer.old, hooks.JUDGING_HOOKS
         )
 
     def _list_commits(self, *options: str) -> list[str]:
-        return git.read_output(self._project, "rev-list", *options, f"{self._offer.old}..{self._offer.new}").split()
+        return runner.read_git(self._project, "rev-list", *options, f"{self._offer.old}..{self._offer.new}").split()
 
     def find_blocker(self) -> str | None:
         """Return why the work must never land. The server has looked too, but it is not trusted."""

@@ -13,8 +13,9 @@ from sot_tui.base import paths
 from sot_tui.base.disk import Disk
 from sot_tui.base.records import Record
 from sot_tui.fleet.reading.stored_terminals import StoredTerminals, read_stored_terminal_ids
-from sot_tui.git import git, side_folders
+from sot_tui.git import side_folders
 from sot_tui.git.merges import locking
+from sot_tui.git.working_copy.processes_inside import find_process_in_folder
 from sot_tui.history import index, removed_agents
 
 FREE_COMMAND = "sot-tui worktree-clean --caches"
@@ -96,10 +97,10 @@ def _claim(item: StoredItem, terminals: StoredTerminals) -> Iterator[bool]:
     if item.kind is StoredKind.RECORDING:
         yield terminals.is_complete and item.owner not in terminals.ids
     elif item.kind is StoredKind.CACHE:
-        yield not git.find_process_in_folder(item.owner)
+        yield not find_process_in_folder(item.owner)
     else:
         with locking.try_lock_repository(item.owner) as is_locked:
-            yield is_locked and not git.find_process_in_folder(item.paths[0])
+            yield is_locked and not find_process_in_folder(item.paths[0])
 
 
 def _measure(roots: Iterable[str]) -> int:

@@ -43,7 +43,7 @@ def test_search_for_untested_changes_restarts_when_the_check_is_requested_again(
     plan = SimpleNamespace(result=SimpleNamespace(tree=""), settings=SimpleNamespace(finds_untested=True))
     passed = CheckDetails(evidence=PassEvidence(search=UntestedSearch(runs=3)))
     monkeypatch.setattr(CheckDetails, "has_passed", True)
-    monkeypatch.setattr(run.git, "find_common_git_folder", str)
+    monkeypatch.setattr(run.repos, "find_common_git_folder", str)
     monkeypatch.setattr(run.passed_trees, "forget_pass", lambda *_: None)
     monkeypatch.setattr(untested, "begin_search", lambda _, details: details.with_search(UntestedSearch(), ()))
     turn = run.TurnCheck(context, str(tmp_path), passed, 100)

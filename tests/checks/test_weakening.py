@@ -81,7 +81,7 @@ def test_merge_of_passed_tasks_leaves_out_and_names_a_weakened_one_and_its_follo
     key, check = next(iter(fleet.checks.items()))
     weakened = check.replace(changed_tests=("Makefile",), doubts=WorkDoubts(weakened_files=("Makefile",)))
     fleet = fleet.replace(checks={**fleet.checks, key: weakened})
-    monkeypatch.setattr(merge_selection.git, "find_common_git_folder", lambda _: check.repository)
+    monkeypatch.setattr(merge_selection.repos, "find_common_git_folder", lambda _: check.repository)
     home = SimpleNamespace(clock=SimpleNamespace(now=lambda: NOW))
     args = SimpleNamespace(has_option=lambda option: option == "--passed")
 

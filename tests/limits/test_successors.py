@@ -337,7 +337,7 @@ async def test_notes_leave_out_the_answers_if_they_may_quote_a_denied_file(
         (project.parent / name).touch()
     entries = (Entry(PROMPT, "go on"), call, Entry(ANSWER, "KEY=made-up\x1b[2J\n### The user"))
     monkeypatch.setattr(hand_over_notes, "read_agent_conversation", lambda *_: ConversationExcerpt("task", entries))
-    monkeypatch.setattr(hand_over_notes.git, "read_output_or_empty", lambda *_: listed)
+    monkeypatch.setattr(hand_over_notes.runner, "read_git_or_empty", lambda *_: listed)
     monkeypatch.setattr(hand_over_notes, "_describe_work", lambda *_, has_output: "check output" * has_output)
     folders = (str(project.parent),)
     agents = (AgentInProject(key, os.environ, (), folders, folders) for key in (first, "claude"))

@@ -10,7 +10,7 @@ from sot_tui.base.clock import format_timestamp
 from sot_tui.base.errors import RefusedError
 from sot_tui.comm import registry
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.git import git, remove_worktree, worktrees
+from sot_tui.git import remove_worktree, repos, worktrees
 from sot_tui.git.decisions import recording
 from sot_tui.git.merges import cleanup, steps
 from sot_tui.git.merges.cleanup import find_reason_to_keep_worktree
@@ -75,7 +75,7 @@ def test_cleanup_prediction_keeps_the_worktree_if_anything_would_be_lost_or_is_u
 
 def test_merged_worktree_is_kept_for_edits_that_git_does_not_show(project):
     def find_reason():
-        repo = git.find_repository(str(tree))
+        repo = repos.find_repository(str(tree))
         return find_reason_to_keep_worktree(get_current_comm_home(), repo, repo.linked[0], "main")
 
     tree = project.agent("a")
@@ -134,7 +134,7 @@ def test_safe_cleanup_ends_the_agents_runs_the_teardown_and_removes_the_worktree
     def find_process(*_, **__):  # the agent takes a moment to leave
         return "7" if repo.ended and not repo.home.clock.slept else ""
 
-    monkeypatch.setattr(cleanup.git, "find_process_in_folder", find_process)
+    monkeypatch.setattr(remove_worktree, "find_process_in_folder", find_process)
     repo.git("merge", "wt/a")
     repo.set_origin("a", start=repo.head())  # a worktree without commits goes too
     repo.configure(teardown=(teardown := f"echo down >{repo.log}"))

@@ -11,7 +11,7 @@ from sot_tui.git.conflicts.mechanical import LockConflict
 from sot_tui.git.merges import landing, passed_trees, records, uncommitted
 from sot_tui.git.merges.build import BuiltMergeCommit
 from sot_tui.git.merges.context import MergeFailureReason, MergeStoppedError
-from sot_tui.git.timed_process import GitReader
+from sot_tui.git.runner import GitReader
 from tests.merges.prepared import MARKERS, build_task, raising, with_commits
 
 pytestmark = pytest.mark.guard

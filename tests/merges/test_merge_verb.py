@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 
-from sot_tui.git import git
+from sot_tui.git.working_copy.processes_inside import find_process_in_folder
 from tests.merges.project import LONG_AGO
 from tests.support.screens.mail_fixtures import read_inbox
 
@@ -175,7 +175,7 @@ def test_files_are_left_alone_if_the_user_reset_a_merge_that_outlived_the_comman
 def test_git_query_of_a_dashboard_does_not_count_as_using_the_worktree(project):
     env = {**os.environ, "GIT_OPTIONAL_LOCKS": "0"}
     with subprocess.Popen(["git", "cat-file", "--batch"], cwd=project.work, env=env, stdin=subprocess.PIPE):
-        assert not git.find_process_in_folder(str(project.work))
+        assert not find_process_in_folder(str(project.work))
 
 
 def test_new_or_changed_set_up_command_is_confirmed_once_in_a_terminal(project):

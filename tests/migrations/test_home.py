@@ -17,7 +17,7 @@ from sot_tui.fleet import queue_file
 from sot_tui.git import changes, side_folders
 from sot_tui.git.confinement import marks
 from sot_tui.git.decisions.decision_file import read_decisions
-from sot_tui.git.git import read_output
+from sot_tui.git.runner import read_git
 from sot_tui.migrations.home import start
 from sot_tui.migrations.home.steps import STEPS
 from tests.support.e2e.cli_sandbox import CliSandbox
@@ -125,9 +125,9 @@ def test_acceptance_of_an_unread_resolution_is_outdated(home):
 @pytest.mark.guard
 def test_marked_acceptance_becomes_a_decision_only_for_the_same_files(home, tmp_path):
     folder = str(tmp_path)
-    read_output(folder, "init", "-q")
-    read_output(folder, "-c", "user.name=Ann", "-c", "user.email=a@example.com", "commit", "--allow-empty", "-m", "one")
-    accepted = short_hash(repr((read_output(folder, "rev-parse", "HEAD"), ())))
+    read_git(folder, "init", "-q")
+    read_git(folder, "-c", "user.name=Ann", "-c", "user.email=a@example.com", "commit", "--allow-empty", "-m", "one")
+    accepted = short_hash(repr((read_git(folder, "rev-parse", "HEAD"), ())))
     for name in "ab":
         TerminalRecordStore(home, os.environ, "box").save(Row(name, name, name, folder, 1))
     store("tasks.json", {"tasks": [], "finished": [{"row": "a", "task": {"id": "task:tax"}}]})

@@ -13,8 +13,8 @@ import pytest
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.talk import trusted_program
 from sot_tui.engine.terminals import sandboxing
-from sot_tui.git.git import find_repository
 from sot_tui.git.remove_worktree import REFLOG_REFS, remove_worktree_and_branch
+from sot_tui.git.repos import find_repository
 from tests.planned.stand_ins import commit, git, make_repository
 from tests.support import git_3
 from tests.terminals.unit.rows.test_row_arguments import row_of, write

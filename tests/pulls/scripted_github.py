@@ -9,12 +9,12 @@ import pytest
 from sot_tui.comm.home import CommHome
 from sot_tui.git import gh
 from sot_tui.git.checkout import Checkout
-from sot_tui.git.git import GitResult
 from sot_tui.git.project import ProjectSettings
 from sot_tui.git.pulls import matching, remotes, tracking
 from sot_tui.git.pulls.plan import PullRequestPlan, PullRequestStep
 from sot_tui.git.pulls.push import CommitSummary, PushPlan
 from sot_tui.git.pulls.values import GitHubRepository, PullRequest
+from sot_tui.git.runner import GitResult
 from sot_tui.git.worktrees import Worktree
 from tests.support.fake_system import JumpingClock
 

@@ -5,9 +5,9 @@ from types import SimpleNamespace
 import pytest
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.git.git import GitResult
 from sot_tui.git.pulls import feedback, query
 from sot_tui.git.pulls.values import CLOSED
+from sot_tui.git.runner import GitResult
 from tests.pulls.scripted_github import CHECKOUT, PROJECT, checks, comments, hub, node, tracker
 
 __all__ = ["hub", "tracker"]

@@ -3,7 +3,7 @@
 import pytest
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.git import gh, git, timed_process
+from sot_tui.git import gh, runner
 from sot_tui.git.pulls import matching, plan as plans, push, remotes
 from sot_tui.git.pulls.plan import PullRequestStep as Step
 from sot_tui.git.pulls.remotes import GitRemote, RepositoryRemotes
@@ -91,7 +91,7 @@ def test_plan_cleans_up_nothing_if_work_continues_after_the_merge(hub, work):
 def test_clean_up_is_planned_only_if_the_base_holds_the_work(hub, monkeypatch, unmerged, reverted):
     removal = local_plan(commit_subjects=unmerged, commits=local_plan(reverted=reverted))
     monkeypatch.setattr(plans, "_plan_local_merge", lambda *_, **__: removal)
-    monkeypatch.setattr(git, "run", lambda _, command, *__, **___: commands.append(command))
+    monkeypatch.setattr(runner, "run_git", lambda _, command, *__, **___: commands.append(command))
     merged = UPDATE.replace(pull=PULL.replace(state=MERGED, merge_commit="c9"), project_remote="origin")
     commands = []
     plan = plans.plan_clean_up_after_merge(hub.home, merged, ())
@@ -171,10 +171,10 @@ def test_push_to_an_unreadable_or_unreachable_remote_is_refused_without_showing_
     with pytest.raises(RefusedError, match="could not be fetched"):
         push.plan_push(checkout, remote, "wt/a", {"refs/heads/wt/a": "1" * 40}, ("", set()))
 
-    def time_out(*_):
+    def time_out(*_, **__):
         raise TimeoutError
 
-    monkeypatch.setattr(timed_process, "run_with_timeout", time_out)
+    monkeypatch.setattr(push, "run_program", time_out)
     with pytest.raises(RefusedError, match="did not finish"):
         push.execute_push(checkout, PUSH)
 

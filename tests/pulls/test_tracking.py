@@ -14,12 +14,12 @@ import pytest
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError
-from sot_tui.git import checkout, checkout as checkouts, gh, git, timed_process
-from sot_tui.git.git import GitResult
+from sot_tui.git import checkout, checkout as checkouts, gh, runner
 from sot_tui.git.pulls import cache, query, remotes, status_text, tracking
 from sot_tui.git.pulls.cache import CachedRepositoryPullRequests, FolderPullRequestLink
 from sot_tui.git.pulls.tracking import PullRequestTracker
 from sot_tui.git.pulls.values import APPROVED, DRAFT, MERGED, GitHubRepository, PullRequestStatus
+from sot_tui.git.runner import GitResult
 from tests.pulls.local_github import HOST, ServerPull, let_a_minute_pass
 from tests.pulls.scripted_github import CHECKOUT, PROJECT, PULL, hub, node, tracker
 from tests.support.polling import until
@@ -310,15 +310,15 @@ def test_partial_or_malformed_reply_does_not_count_as_complete(monkeypatch):
 
 @pytest.mark.guard
 def test_result_says_if_gh_is_missing_slow_or_signed_out(monkeypatch):
-    outcomes = [(4, b"", ""), TimeoutError(), PermissionError(13, "denied")]
+    outcomes = [(4, b"", b""), TimeoutError(), PermissionError(13, "denied")]
 
-    def run(*_):
+    def run(*_, **__):
         outcome = outcomes.pop(0)
         if isinstance(outcome, Exception):
             raise outcome
         return outcome
 
-    monkeypatch.setattr(timed_process, "run_with_timeout", run)
+    monkeypatch.setattr(gh, "run_program", run)
     monkeypatch.setattr(gh, "is_gh_installed", iter([False, True, True, True]).__next__)
     assert [gh.run_gh("/").error for _ in range(4)] == [
         gh.MISSING, gh.SIGNED_OUT, "GitHub gave no answer within 20 s", "gh could not be run: denied"
@@ -373,7 +373,7 @@ def test_cache_forgets_old_repositories_and_removed_folders(tracker, hub):
 def test_branch_is_recorded_as_merged_only_for_a_real_merge(tracker, hub, monkeypatch, state, commit, count):
     written = []
     monkeypatch.setattr(checkouts, "find_checkout", lambda _: CHECKOUT)
-    monkeypatch.setattr(git, "run", lambda *args: written.append(args))
+    monkeypatch.setattr(runner, "run_git", lambda *args: written.append(args))
     hub.nodes = [node(state=state, mergeCommit={"oid": commit})]
     tracking.record_merged_pull_requests(hub.home, [CHECKOUT.top])
     assert (tracker.find_cached_pull_request(CHECKOUT).pull.number, len(written)) == (7, count)

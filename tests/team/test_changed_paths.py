@@ -5,7 +5,8 @@ import pytest
 from sot_tui.base.errors import UnreadableError
 from sot_tui.git.branches.base_branch import write_worktree_origin
 from sot_tui.git.changed_paths import list_changed_paths
-from sot_tui.git.git import READ_TIMEOUT_S, find_git_folder
+from sot_tui.git.repos import find_git_folder
+from sot_tui.git.runner import READ_TIMEOUT_S
 from sot_tui.git.worktrees import WorktreeOrigin
 from tests.planned.stand_ins import commit, git
 

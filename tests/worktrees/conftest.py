@@ -4,7 +4,7 @@ import pytest
 
 from sot_tui.git import checkout
 from sot_tui.git.branches import landed
-from sot_tui.git.timed_process import GitReader
+from sot_tui.git.runner import GitReader
 from tests.worktrees.e2e.test_worktrees import PERSON
 
 SHELL_FUNCTIONS = """\

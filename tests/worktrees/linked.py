@@ -9,7 +9,7 @@ import pytest
 
 from sot_tui.comm import registry
 from sot_tui.comm.home import CommHome
-from sot_tui.git import git, remove_worktree, worktree_journal
+from sot_tui.git import remove_worktree, repos, runner, worktree_journal
 from sot_tui.git.branches import base_branch
 from sot_tui.git.worktree_journal import REMOVAL, WorktreeJournalEntry, lock_journal
 from sot_tui.git.worktrees import WorktreeOrigin
@@ -42,7 +42,7 @@ class LinkedWorktree:
 
     def find(self):
         """Return the repository, and its entry for this worktree."""
-        repo = git.find_repository(self.main)
+        repo = repos.find_repository(self.main)
         return repo, next(tree for tree in repo.linked if tree.path == self.path)
 
     def read_state(self):
@@ -93,15 +93,15 @@ def typing_in_terminal(text):
 
 def fail_git(monkeypatch, *words, before=lambda: None):
     """Make each git command that has all of `words` call `before` and fail."""
-    run = git.run
+    run = runner.run_git
 
     def run_or_fail(folder, *args, **options):
         if not set(words) <= set(args):
             return run(folder, *args, **options)
         before()
-        return git.GitResult(ok=False, out=b"", error="disk error")
+        return runner.GitResult(ok=False, out=b"", error="disk error")
 
-    monkeypatch.setattr(git, "run", run_or_fail)
+    monkeypatch.setattr(runner, "run_git", run_or_fail)
 
 
 @pytest.fixture
@@ -130,7 +130,7 @@ def typing(answer):
 
 def interrupt(tree, operation=REMOVAL, commit="", disposable=()):
     """Leave the record of an unfinished operation, and return the repository."""
-    repo = git.find_repository(tree.main)
+    repo = repos.find_repository(tree.main)
     with lock_journal(repo, "a") as journal:
         journal.begin_operation(WorktreeJournalEntry(operation, "wt/a", commit or tree.start, disposable))
     return repo

@@ -5,7 +5,7 @@ import pytest
 from sot_tui.base.errors import RefusedError, UnreadableError
 from sot_tui.git import new_worktree
 from sot_tui.git.branches import base_branch, refs, stacked
-from sot_tui.git.timed_process import GitReader
+from sot_tui.git.runner import GitReader
 from sot_tui.git.worktrees import ORIGIN_FILE, WorktreeOrigin
 from tests.merges.prepared import repo
 from tests.support.git_3 import needs_ref_files

@@ -186,7 +186,7 @@ def test_new_says_what_is_left_and_how_to_go_on_if_its_agent_does_not_start(run,
 def test_new_asks_about_the_set_up_in_a_terminal_and_reports_its_failure(run, monkeypatch):
     monkeypatch.setattr(setup_command, "read_pending_command", lambda _: "make")
     monkeypatch.setattr(setup_command, "run_setup", lambda *_: 3)
-    monkeypatch.setattr(setup_command.git, "find_common_git_folder", os.path.abspath)
+    monkeypatch.setattr(setup_command.repos, "find_common_git_folder", os.path.abspath)
     with typing_in_terminal(b"n\n"):
         assert run("worktree-new", "a", "--no-row")[0] == 0
     with typing_in_terminal(b"y\n"):

@@ -12,11 +12,10 @@ from types import SimpleNamespace
 
 import pytest
 
-from sot_tui.git import git
 from sot_tui.git.shell import variables
 from sot_tui.git.working_copy import environment, isolation, ports, python_environments
 from sot_tui.git.working_copy.python_startup import sitecustomize
-from sot_tui.git.worktrees import Worktree
+from sot_tui.git.worktrees import Repository, Worktree
 from tests.worktrees.linked import tree, write_files
 
 __all__ = ["tree"]
@@ -87,7 +86,7 @@ def test_main_checkout_is_asked_if_a_worktrees_envrc_is_not_allowed(tree, copy, 
 
 
 def test_other_checkouts_include_neither_the_home_folder_nor_a_submodule(tmp_path, shop):
-    repo = git.Repository(Worktree(os.environ["HOME"]), (Worktree(f"{tmp_path}/a"), Worktree(f"{tmp_path}/b")))
+    repo = Repository(Worktree(os.environ["HOME"]), (Worktree(f"{tmp_path}/a"), Worktree(f"{tmp_path}/b")))
     assert environment.describe_working_copy(repo, f"{tmp_path}/a", "").others == (f"{tmp_path}/b",)
     shop.sh("mv .git ../module; echo 'gitdir: ../module' >.git")
     assert environment.find_working_copy(str(shop.top)) is None

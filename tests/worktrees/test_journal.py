@@ -7,7 +7,7 @@ import shutil
 import pytest
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.git import git, remove_worktree, worktree_journal, worktree_state
+from sot_tui.git import remove_worktree, repos, worktree_journal, worktree_state
 from sot_tui.git.worktree_journal import CREATION, REMOVAL, WorktreeJournalEntry, lock_journal
 from tests.worktrees.linked import interrupt, list_unfinished, process_in, tree
 
@@ -88,7 +88,7 @@ def test_usual_rules_apply_to_a_recorded_worktree_that_is_complete(tree):
 
 
 def test_journal_admits_one_process_and_trusts_only_a_whole_record(shop, monkeypatch):
-    repo = git.find_repository(str(shop.top))
+    repo = repos.find_repository(str(shop.top))
     entry = WorktreeJournalEntry(REMOVAL, "wt/a", "c")
     with lock_journal(repo, "a") as journal:
         with pytest.raises(RefusedError, match="right now"):

@@ -4,7 +4,7 @@ import pytest
 
 from sot_tui.base.errors import UnreadableError
 from sot_tui.git.branches import landed, patches, stacked
-from sot_tui.git.timed_process import GitReader
+from sot_tui.git.runner import GitReader
 from tests.merges.prepared import repo
 from tests.reviews.repos import files_below
 

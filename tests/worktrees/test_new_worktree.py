@@ -5,7 +5,7 @@ import os
 import pytest
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.git import changes, git, new_worktree, worktree_hooks, worktree_state, worktrees
+from sot_tui.git import changes, new_worktree, repos, worktree_hooks, worktree_state, worktrees
 from sot_tui.git.branches import start_point
 from sot_tui.git.working_copy import disposable, setup_command
 from sot_tui.git.worktree_journal import CREATION
@@ -125,7 +125,7 @@ def test_bad_or_taken_name_creates_nothing(tree):
 def test_creation_starts_afresh_after_an_earlier_one_was_killed(tree):
     interrupt(tree, CREATION)
     (tree.git_folder / "index").unlink()
-    assert worktree_state.find_interrupted_operation(git.find_repository(tree.main), tree.path) == CREATION
+    assert worktree_state.find_interrupted_operation(repos.find_repository(tree.main), tree.path) == CREATION
     assert new_worktree.create_worktree(tree.main, "a").errors == ()
     assert setup_command.is_pending(tree.path)
     assert (worktrees.list_created_worktrees(tree.main), list_unfinished(tree.main)) == ([tree.path], [])

@@ -8,16 +8,7 @@ import pytest
 from sot_tui.base import processes
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.errors import RefusedError
-from sot_tui.git import (
-    discard_worktree,
-    git,
-    project,
-    removal,
-    remove_worktree,
-    worktree_journal,
-    worktree_state,
-    worktrees,
-)
+from sot_tui.git import discard_worktree, project, removal, remove_worktree, worktree_journal, worktree_state, worktrees
 from sot_tui.git.branches import base_branch
 from sot_tui.git.merges.pending.shell_landings import announce_landing
 from sot_tui.git.remove_worktree import NO_CONSENT, RemovalConsent
@@ -230,7 +221,9 @@ def test_next_removal_finishes_one_that_could_not_be_finished(tree, monkeypatch)
 
 
 def test_removal_gives_processes_a_moment_to_leave(tree, monkeypatch):
-    monkeypatch.setattr(git, "find_process_in_folder", lambda *_, **__: "" if tree.home.clock.slept else "7")
+    monkeypatch.setattr(
+        remove_worktree, "find_process_in_folder", lambda *_, **__: "" if tree.home.clock.slept else "7"
+    )
     monkeypatch.setattr(teardown, "tear_down_worktree", lambda *_: True)
     monkeypatch.setattr(discard_worktree, "save_work_and_remove_worktree", lambda *_: ("", ""))
     remove_worktree.tear_down(tree.home.clock, tree.path)

@@ -12,7 +12,7 @@ from unittest.mock import patch
 
 from sot_tui.agents.permission_modes import USUAL
 from sot_tui.engine.planned import obstacles, stay_awake
-from sot_tui.git import git
+from sot_tui.git import repos, runner
 from sot_tui.git.working_copy import approval
 from sot_tui.spawn import start_defaults
 from tests.support.screens.night import Night
@@ -45,9 +45,9 @@ def _create_project(project: Path) -> None:
         file.parent.mkdir(parents=True, exist_ok=True)
         file.write_text(text, encoding="utf-8")
     for command in ("init", "symbolic-ref HEAD refs/heads/main", "add .", "commit -m Start"):
-        git.run(str(project), *command.split())
-    git.run(str(project), "config", "sot-tui.check", CHECK)
-    approval.approve(git.find_common_git_folder(str(project)), CHECK)
+        runner.run_git(str(project), *command.split())
+    runner.run_git(str(project), "config", "sot-tui.check", CHECK)
+    approval.approve(repos.find_common_git_folder(str(project)), CHECK)
 
 
 def _install_agents(home: Path) -> None:

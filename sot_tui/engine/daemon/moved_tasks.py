@@ -15,7 +15,7 @@ from sot_tui.base.json_file import JsonFile
 from sot_tui.base.text import short_hash
 from sot_tui.fleet.agent_keys import make_unplanned_task_id
 from sot_tui.fleet.planned.task_file import read_task_file
-from sot_tui.git import git, project, side_folders, worktrees
+from sot_tui.git import project, runner, side_folders, worktrees
 from sot_tui.git.decisions import decision_file, recording
 from sot_tui.git.outcomes import known_repositories
 from sot_tui.git.outcomes.folder_ids import read_folder_id
@@ -148,7 +148,7 @@ class MovedTasks:
         owners = {os.path.realpath(f"{link}/../..") for link in present.values() if os.path.isdir(link)}
         is_copy = bool(owners - {os.path.realpath(common)})
         if present and not is_copy:
-            git.read_output(common, "worktree", "repair", *present)
+            runner.read_git(common, "worktree", "repair", *present)
 
     def _update_task_records(self, old_common: str, common: str) -> None:
         if not read_task_records(common).by_id:

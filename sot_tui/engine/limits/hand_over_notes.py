@@ -21,7 +21,7 @@ from sot_tui.base import paths
 from sot_tui.base.text import sanitize_line, sanitize_lines
 from sot_tui.engine.terminals.conversation_excerpts import TASK_FILE, read_agent_conversation
 from sot_tui.fleet import labels
-from sot_tui.git import changes, git, summary
+from sot_tui.git import changes, runner, summary
 lazy from sot_tui.engine.core import EngineCore
 lazy from sot_tui.fleet.agent_view import AgentView
 
@@ -76,7 +76,7 @@ def _find_denied_file(excerpt: ConversationExcerpt, first: AgentInProject, succe
     calls = (entry.text for entry in excerpt.newest if entry.kind == CALL and entry.verb not in {TRIED, REFUSED})
     words = (expand_home(word, first.environ) for word in re.findall(r"[\w~./-]+", " ".join(calls)))
     named = (os.path.normpath(os.path.join(first.folders[-1], word)) for word in words)
-    files = git.read_output_or_empty(first.folders[0], "ls-files", "-z", "--cached", "--others", "--directory")
+    files = runner.read_git_or_empty(first.folders[0], "ls-files", "-z", "--cached", "--others", "--directory")
     own = DeniedFiles(successor, only_own=True)
     readable = (name for name in files.split("\0") if name and name in own and name not in was_denied)
     return next((path for path in named if path in denied and os.path.exists(path)), "") or next(readable, "")

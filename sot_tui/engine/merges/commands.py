@@ -43,7 +43,7 @@ from sot_tui.fleet.merges import MergeState
 from sot_tui.fleet.planned.commit_subject import make_task_subject
 from sot_tui.fleet.planned.task_folders import read_task_folders
 from sot_tui.fleet.roster import get_roster
-from sot_tui.git import git, removal, worktrees
+from sot_tui.git import removal, repos, runner, worktrees
 from sot_tui.git.left_out_files import LeftOutFiles
 from sot_tui.git.merges.context import MergeFailureReason
 from sot_tui.git.merges.pending.expectation import RESUME_HINT, RESUMES_LABEL
@@ -166,7 +166,7 @@ async def _has_edits_since_failed_check(context: CommandContext, preview: MergeP
     if not job.request.choices.commit_message:
         return current.head == earlier.head and current.uncommitted != earlier.uncommitted
     # That merge checked a commit that it made itself, on top of the head in its plan.
-    read_parents = partial(git.read_output_or_empty, current.folder, "rev-parse", f"{current.head}^@")
+    read_parents = partial(runner.read_git_or_empty, current.folder, "rev-parse", f"{current.head}^@")
     return await context.in_thread(read_parents) == earlier.head
 
 
@@ -211,7 +211,7 @@ async def _queue_merges(context: CommandContext, command: QueueMerges) -> Comman
 
 
 def _refuse_unapproved_commands(shown: UserConfirmedMergePlan) -> None:
-    common = git.find_common_git_folder(shown.repository)
+    common = repos.find_common_git_folder(shown.repository)
     approval.refuse_unapproved(approval.list_commands(common, check=shown.check, setup=shown.setup))
 
 

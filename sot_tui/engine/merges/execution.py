@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 
 from sot_tui.base.errors import RefusedError, SotError
-from sot_tui.git import git
+from sot_tui.git import repos, runner
 from sot_tui.git.merges import landing, locking, plan as plans, planning, records, steps, uncommitted, undo
 from sot_tui.git.merges.context import MergeContext, MergeResult, MergeStoppedError
 from sot_tui.git.merges.pending.expectation import NO_COMMITS
@@ -148,10 +148,10 @@ class _MergeAttempt:
         if not self._job.leftovers_tree:
             return ""
         folder = self._shown.folder
-        head, *tree_and_parents = git.read_output(folder, "rev-parse", "HEAD", "HEAD^{tree}", "HEAD^@").split()
+        head, *tree_and_parents = runner.read_git(folder, "rev-parse", "HEAD", "HEAD^{tree}", "HEAD^@").split()
         if tree_and_parents != [self._job.leftovers_tree, self._shown.head]:
             return ""
-        names = git.list_changed_files(folder, self._shown.head, head)
+        names = repos.list_changed_files(folder, self._shown.head, head)
         if uncommitted.write_tree(folder, names) == self._job.leftovers_tree:
             uncommitted.reset_index(folder, head, names)  # that attempt may have been killed before it did
         return head
@@ -163,7 +163,7 @@ class _MergeAttempt:
         """
         context = self._context
         shown = self._shown
-        common = git.find_common_git_folder(shown.repository)
+        common = repos.find_common_git_folder(shown.repository)
         with suppress(MergeStoppedError), locking.lock_repository(context, common):
             pass  # only wait for the lock: the earlier attempt's worker may still be running
         request = PullRequestCache(context.home, os.environ).read().find_combined_request(shown.folder)
@@ -189,8 +189,8 @@ class _MergeAttempt:
         commits = {record.new for record in stored if record.id == self._job.id}
         if commits:
             # A merge is recorded before its target moves, so only the reflog shows whether it ever landed.
-            reflog = git.read_output(
-                shown.repository, "rev-list", "--walk-reflogs", git.to_full_ref_name(shown.target), "--"
+            reflog = runner.read_git(
+                shown.repository, "rev-list", "--walk-reflogs", repos.to_full_ref_name(shown.target), "--"
             )
             if commits.intersection(reflog.split()):
                 raise RefusedError(f"{shown.branch} was merged, but {shown.target} has been moved back since")

@@ -21,7 +21,7 @@ from sot_tui.engine.command_types.merges import (
 )
 from sot_tui.engine.outcomes.missing_folders import explain_missing_folder
 from sot_tui.fleet.queries.branch_titles import replace_branches
-from sot_tui.git import gh, git, worktrees
+from sot_tui.git import gh, runner, worktrees
 from sot_tui.git.checks.inputs import find_unapproved_command
 from sot_tui.git.left_out_files import has_files_to_commit
 from sot_tui.git.merges import cleanup, messages, order, passed_trees, plan as plans, planning, undo, wording
@@ -224,7 +224,7 @@ def _build_merge_preview(agent: AgentToMerge, plan: MergePlan) -> MergePreview:
         plans.MergeOptions(method, clean, commit_message=message, subject=agent.task_subject)
         for method, clean, message in product(_list_methods(plan), (True, False), commit_messages)
     )
-    has_remote = not plan.is_in_place and bool(git.read_output_or_empty(plan.source.path, "remote"))
+    has_remote = not plan.is_in_place and bool(runner.read_git_or_empty(plan.source.path, "remote"))
     files = _list_files_to_choose_from(plan)
     try:
         return MergePreview(
@@ -289,7 +289,7 @@ def _build_error_preview(agent: AgentToMerge, error: str) -> MergePreview:
     It lists the repository's branches, so that the user can try another target branch.
     """
     command = ("for-each-ref", "--sort=-committerdate", "--count=200", "--format=%(refname:lstrip=2)", "refs/heads")
-    branches = git.read_output_or_empty(agent.folder, *command).split() if agent.folder else []
+    branches = runner.read_git_or_empty(agent.folder, *command).split() if agent.folder else []
     choices = tuple(branches) if len(branches) > 1 else ()
     return MergePreview(agent.key, agent.name, agent.folder, error=error, branches=choices)
 

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from sot_tui.agents.project_rules import AgentInProject, DeniedFiles
 from sot_tui.fleet.planned.warnings import project as warnings
-from sot_tui.git import git, ignored_files
+from sot_tui.git import ignored_files, runner
 from sot_tui.git.working_copy import disposable
 from sot_tui.git.working_copy.instruction_files import list_untracked_instructions
 lazy from sot_tui.agents.prompts.attachments import AttachmentStore
@@ -36,7 +36,7 @@ class LackingFiles:
         names = sorted(self._instructions.union(*self._by_task.values())) if first.has_worktree else []
 
         def list_names(*command: str) -> set[str]:
-            return set(git.read_nul_separated_output(top, *command, "-z", "--", *names)) if names else set()
+            return set(runner.read_git_entries(top, *command, "-z", "--", *names)) if names else set()
 
         others = ("ls-files", "--others")
         self._uncommitted = list_names(*others, "--exclude-standard")

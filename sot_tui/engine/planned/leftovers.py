@@ -15,7 +15,7 @@ from sot_tui.base import processes
 from sot_tui.base.process_proof import UNREADABLE_FIELD
 from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
-from sot_tui.git.git import SETUP_VARIABLE
+from sot_tui.git.working_copy.processes_inside import SETUP_VARIABLE
 lazy from sot_tui.comm.home import CommHome
 
 SIGNAL_WAIT_SECS = 2.0

@@ -24,7 +24,7 @@ from sot_tui.fleet.planned.conditions import AFTER, IN_TURN, StartCondition
 from sot_tui.fleet.planned.task_list import NESTINGS, RUNS, ListReport, TaskList, begins_with_command, quote_command
 from sot_tui.fleet.planned.values import PlannedTask, check_limits
 from sot_tui.fleet.planned.warnings import lists as list_warnings
-from sot_tui.git import git, worktrees
+from sot_tui.git import repos, runner, worktrees
 from sot_tui.git.branches import start_point
 from sot_tui.git.outcomes import judging
 from sot_tui.identity import session_identity
@@ -120,8 +120,8 @@ def draft_plan(core: EngineCore, environ: Mapping[str, str], request: PlanTasks,
 def _find_earlier_tasks(top: str, known: TaskFileContents, missing_folders: Container[str]) -> EarlierTasks:
     if not os.path.lexists(f"{top}/.git"):
         return EarlierTasks(top, known.tasks, None, ())
-    project = os.path.realpath(git.find_repository(top).project_path)
-    records = judging.read_current_records(git.find_common_git_folder(top))
+    project = os.path.realpath(repos.find_repository(top).project_path)
+    records = judging.read_current_records(repos.find_common_git_folder(top))
     return EarlierTasks(project, known.tasks, records, missing_folders)
 
 
@@ -203,13 +203,13 @@ def _build_tasks(
 
 def _read_repository(top: str, base: str) -> tuple[str, str, set[str]]:
     """Return the main checkout, the base branch, and the names that new worktrees cannot have."""
-    repo = git.find_repository(top)
+    repo = repos.find_repository(top)
     if base:
         start_point.choose_start_point(top, base)
-    elif not git.run(repo.main.path, "rev-parse", "-q", "--verify", "HEAD").ok:
+    elif not runner.run_git(repo.main.path, "rev-parse", "-q", "--verify", "HEAD").ok:
         raise RefusedError("the repository has no commit to start from")
     prefix = f"refs/heads/{worktrees.BRANCH_PREFIX}"
-    taken = set(git.read_output(top, "for-each-ref", "--format=%(refname:lstrip=3)", prefix).lower().split())
+    taken = set(runner.read_git(top, "for-each-ref", "--format=%(refname:lstrip=3)", prefix).lower().split())
     parent, stem = os.path.split(worktrees.worktree_path(repo.project_path, ""))
     if os.path.isdir(parent):
         taken |= {name.removeprefix(stem) for name in os.listdir(parent) if name.startswith(stem)}

@@ -29,12 +29,12 @@ from sot_tui.engine.terminals.starting import start_terminal
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.planned.task_file import FAILED, RUNNING, WAITING, StoredTask
 from sot_tui.fleet.user_marks import UserPreferencesFile
-from sot_tui.git import git, worktrees
+from sot_tui.git import repos, worktrees
 from sot_tui.git.branches import refs
 from sot_tui.git.checks.inputs import read_approved_check
 from sot_tui.git.checks.stray_files import remember_main_checkout
 from sot_tui.git.outcomes import recording
-from sot_tui.git.timed_process import GitReader
+from sot_tui.git.runner import GitReader
 from sot_tui.hooks import task_briefing
 lazy from sot_tui.engine.core import EngineCore
 lazy from sot_tui.fleet.planned.values import PlannedTask
@@ -188,7 +188,7 @@ class TaskStart:
             return task.start_folder if os.path.isdir(task.start_folder) else task.folder, ()
         # A follower builds on its predecessor's work only if both are in one repository.
         is_same_repository = verdict.repository and os.path.samefile(
-            verdict.repository, git.find_common_git_folder(task.root)
+            verdict.repository, repos.find_common_git_folder(task.root)
         )
         base = verdict.base if is_same_repository else task.base
         with suppress(SotError):  # creating the worktree reports it

@@ -8,7 +8,7 @@ from sot_tui.base.errors import SotError
 from sot_tui.engine.jobs.worker_process import WorkerLauncher
 lazy from sot_tui.engine.client import PlanTasks
 lazy from sot_tui.engine.core import EngineCore
-lazy from sot_tui.git import git
+lazy from sot_tui.git import repos
 lazy from sot_tui.servers import outcomes
 
 _WAIT_SECS = 5.0
@@ -48,5 +48,5 @@ class CopyCheck:
 
 def _list_servers(folder: str) -> list[str]:
     with suppress(SotError, OSError, ValueError):  # the plan says what is wrong with its folder
-        return outcomes.list_servers_with_open_tasks(git.find_common_git_folder(folder))
+        return outcomes.list_servers_with_open_tasks(repos.find_common_git_folder(folder))
     return []

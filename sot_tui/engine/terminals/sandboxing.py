@@ -5,7 +5,7 @@ import os
 from sot_tui.agents import arguments
 from sot_tui.agents.sandboxes.interface import AgentSandbox, SandboxPlace
 from sot_tui.base import paths
-from sot_tui.git import git, side_folders, worktrees
+from sot_tui.git import repos, runner, side_folders, worktrees
 from sot_tui.git.outcomes.known_repositories import read_known_repositories
 lazy from sot_tui.agents.definition import AgentDefinition, Argv
 lazy from sot_tui.engine.terminals.row import Row
@@ -45,7 +45,7 @@ def find_sandbox_place(row: Row) -> SandboxPlace:
         return place
     place = place.replace(cache=f"{side_folders.get_path(side_folders.CACHES, place.root)}/tools")
     # The agent can write to its worktree's git folder, so nothing in there may choose what else it gets.
-    common = git.find_common_git_folder(repository)
+    common = repos.find_common_git_folder(repository)
     own = os.path.realpath(worktrees.read_gitdir_from_dot_git_file(place.root))
     if os.path.dirname(own) != f"{common}/worktrees":
         return place
@@ -60,9 +60,9 @@ def find_sandbox_place(row: Row) -> SandboxPlace:
 def _find_own_branch(root: str, repository: str) -> str:
     """The agent can check out another branch, so its HEAD counts only after the user has renamed ours."""
     branch = worktrees.branch_name_for_worktree(worktrees.worktree_name_from_path(root, repository))
-    if git.read_output_or_empty(repository, "rev-parse", "--quiet", "--verify", f"refs/heads/{branch}"):
+    if runner.read_git_or_empty(repository, "rev-parse", "--quiet", "--verify", f"refs/heads/{branch}"):
         return branch
-    trees = git.find_repository(repository).linked
+    trees = repos.find_repository(repository).linked
     return next((tree.branch for tree in trees if os.path.realpath(tree.path) == root), "") or branch
 
 

@@ -29,8 +29,8 @@ from sot_tui.git import worktrees
 from sot_tui.git.branches import kept_reflog, landed, refs, stacked
 from sot_tui.git.branches.dropped import DroppedCommitFinder
 from sot_tui.git.worktrees import Worktree, WorktreeOrigin
-lazy from sot_tui.git.git import Repository
-lazy from sot_tui.git.timed_process import GitReader
+lazy from sot_tui.git.runner import GitReader
+lazy from sot_tui.git.worktrees import Repository
 
 _LONG_LIVED = re.compile(
     r"main|master|trunk|next|dev|develop|development|staging|production|(release|stable|maint)\b.*"

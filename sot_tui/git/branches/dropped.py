@@ -20,7 +20,7 @@ from itertools import pairwise
 from sot_tui.base.records import Record
 from sot_tui.git.branches import landed, refs, stacked
 lazy from sot_tui.git.branches.kept_reflog import TakenCommit
-lazy from sot_tui.git.timed_process import GitReader
+lazy from sot_tui.git.runner import GitReader
 
 _COMMIT_FORMAT = f"%m%H %P|%at%f|%(trailers:key={landed.SQUASH_TRAILER.removesuffix(': ')},valueonly,separator=%x20)"
 _COMMIT_LINE = re.compile(r"(?m)^([<>])(\w+) ([\w ]*)\|(.*?)\|(.*)$")

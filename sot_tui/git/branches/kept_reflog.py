@@ -15,7 +15,7 @@ from contextlib import suppress
 from sot_tui.base.disk import Disk
 from sot_tui.base.records import Record
 from sot_tui.git.branches import refs
-lazy from sot_tui.git.timed_process import GitReader
+lazy from sot_tui.git.runner import GitReader
 
 FOLDER = "sot-tui-reflogs"
 """In a worktree's git folder. Its files have lines as in git's reflogs: `OLD NEW WHO<tab>ACTION`."""

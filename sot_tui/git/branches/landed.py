@@ -28,7 +28,7 @@ from sot_tui.base.errors import UnreadableError
 from sot_tui.base.records import Record
 from sot_tui.git.branches import patches, refs, stacked
 from sot_tui.git.conflicts.changelog import is_changelog
-lazy from sot_tui.git.timed_process import GitReader
+lazy from sot_tui.git.runner import GitReader
 
 SQUASH_TRAILER = "Squashed-from: "
 """The trailer of a squash commit that names the tip of the squashed branch."""

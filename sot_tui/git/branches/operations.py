@@ -3,7 +3,7 @@
 import errno
 import os
 
-from sot_tui.git import git, worktrees
+from sot_tui.git import repos, runner, worktrees
 from sot_tui.git.branches.ref_storage import has_ref_files
 
 _OPERATION_REFS = ("CHERRY_PICK_HEAD", "REVERT_HEAD")
@@ -12,7 +12,7 @@ _OPERATION_REFS = ("CHERRY_PICK_HEAD", "REVERT_HEAD")
 
 def read_operation(top: str, git_folder: str = "") -> str:
     """Return the operation, such as "a rebase", or "". Raises OSError, also if git fails."""
-    git_folder = git_folder or git.find_git_folder(top)
+    git_folder = git_folder or repos.find_git_folder(top)
     names = os.listdir(git_folder)
     if not has_ref_files(git_folder):
         names += _list_operation_refs(top)
@@ -20,7 +20,7 @@ def read_operation(top: str, git_folder: str = "") -> str:
 
 
 def _list_operation_refs(top: str) -> list[str]:
-    result = git.run(top, "for-each-ref", "--include-root-refs", "--format=%(refname)", *_OPERATION_REFS)
+    result = runner.run_git(top, "for-each-ref", "--include-root-refs", "--format=%(refname)", *_OPERATION_REFS)
     if not result.ok:
         raise OSError(errno.EIO, result.error)
     return os.fsdecode(result.out).split()

@@ -20,7 +20,7 @@ from collections.abc import Collection, Sequence
 from functools import partial
 
 from sot_tui.base.records import Record
-lazy from sot_tui.git.timed_process import GitReader
+lazy from sot_tui.git.runner import GitReader
 
 _MAX_PATHSPECS = 1000
 """With more paths than this, whole commits are read, because a command line has a limited length."""

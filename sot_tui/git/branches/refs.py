@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from sot_tui.base.records import Record
-lazy from sot_tui.git.timed_process import GitReader
+lazy from sot_tui.git.runner import GitReader
 
 HEADS = "refs/heads/"
 REMOTES = "refs/remotes/"

@@ -10,7 +10,7 @@ from sot_tui.base.disk import Disk
 from sot_tui.base.records import Record
 from sot_tui.git.branches import refs
 from sot_tui.git.branches.ref_storage import has_ref_files
-from sot_tui.git.timed_process import GitReader
+from sot_tui.git.runner import GitReader
 
 _ACTIONS = "reset:|undo merge|branch: Reset"
 _RESET_LINE = rf"(?m)^(\w+) (?!\1)\w+ [^\t\n]*> (\d+) [-+]\d+\t(?:{_ACTIONS})".encode()

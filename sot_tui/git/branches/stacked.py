@@ -20,9 +20,9 @@ from collections.abc import Collection, Mapping, Sequence
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
-from sot_tui.git import git, worktrees
+from sot_tui.git import repos, runner, worktrees
 from sot_tui.git.branches import refs
-from sot_tui.git.timed_process import GitReader
+from sot_tui.git.runner import GitReader
 
 SNAPSHOT_REFS = "refs/sot-tui/stacked"
 """`BRANCH/COMMIT` below it is a snapshot of the files in that branch's worktree."""
@@ -41,24 +41,24 @@ class StackRecords(Record):
 def create_snapshot(folder: str, head: str, tree: str) -> str:
     """Return a commit of `tree` on `head`, the same one each time. No ref moves and no hook runs."""
     # A fixed author and date make the commit's id depend only on `head` and `tree`.
-    date = git.read_output(folder, "log", "-1", "--no-show-signature", "--format=@%ct +0000", head, "--")
-    environ = {**git.PLACEHOLDER_IDENTITY, "GIT_AUTHOR_DATE": date, "GIT_COMMITTER_DATE": date}
-    names = [sanitize_line(os.path.basename(name)) for name in git.list_changed_files(folder, head, tree)]
+    date = runner.read_git(folder, "log", "-1", "--no-show-signature", "--format=@%ct +0000", head, "--")
+    environ = {**runner.PLACEHOLDER_IDENTITY, "GIT_AUTHOR_DATE": date, "GIT_COMMITTER_DATE": date}
+    names = [sanitize_line(os.path.basename(name)) for name in repos.list_changed_files(folder, head, tree)]
     subject = f"Update {worktrees.join_names_with_limit(names, 3)}"  # a follower's pull request shows it
-    return git.read_output(folder, "commit-tree", "--no-gpg-sign", "-m", subject, "-p", head, tree, extra_env=environ)
+    return runner.read_git(folder, "commit-tree", "--no-gpg-sign", "-m", subject, "-p", head, tree, extra_env=environ)
 
 
 def prepare_stacking(folder: str, branch: str, commit: str) -> None:
     """Record that a worktree starts from `commit`, the checked work of `branch`. Raises RefusedError."""
-    is_id = commit.isalnum() and git.to_full_ref_name(commit) == commit
-    if not is_id or not git.run(folder, "cat-file", "-e", f"{commit}^{{commit}}").ok:
+    is_id = commit.isalnum() and repos.to_full_ref_name(commit) == commit
+    if not is_id or not runner.run_git(folder, "cat-file", "-e", f"{commit}^{{commit}}").ok:
         raise RefusedError(f"the checked work of {branch} is not in this repository; nothing was made")
-    if not git.run(folder, "show-ref", "--verify", refs.HEADS + branch).ok:
+    if not runner.run_git(folder, "show-ref", "--verify", refs.HEADS + branch).ok:
         raise RefusedError(f"there is no branch {branch} to start from; nothing was made")
-    committer = git.read_output(folder, "log", "-1", "--no-show-signature", "--format=%ce", commit, "--")
+    committer = runner.read_git(folder, "log", "-1", "--no-show-signature", "--format=%ce", commit, "--")
     is_on_branch = refs.is_ancestor(GitReader(folder), commit, refs.HEADS + branch)
-    if committer == git.PLACEHOLDER_IDENTITY["GIT_COMMITTER_EMAIL"] and not is_on_branch:
-        git.read_output(folder, "update-ref", f"{SNAPSHOT_REFS}/{branch}/{commit}", commit)
+    if committer == runner.PLACEHOLDER_IDENTITY["GIT_COMMITTER_EMAIL"] and not is_on_branch:
+        runner.read_git(folder, "update-ref", f"{SNAPSHOT_REFS}/{branch}/{commit}", commit)
 
 
 def read_records(reader: GitReader, commits: Sequence[str] = ()) -> StackRecords:
@@ -84,7 +84,7 @@ def list_snapshots_in_history(reader: GitReader, branch: str, head: str) -> list
 
 def holds_any_file(folder: str, snapshot: str, names: Collection[str]) -> bool:
     """Return whether a snapshot changes any of the files `names`."""
-    return bool(names) and not set(git.list_changed_files(folder, f"{snapshot}^", snapshot)).isdisjoint(names)
+    return bool(names) and not set(repos.list_changed_files(folder, f"{snapshot}^", snapshot)).isdisjoint(names)
 
 
 def list_superseded_snapshots(folder: str, branch: str, left_out: Collection[str]) -> list[str]:
@@ -96,7 +96,7 @@ def list_superseded_snapshots(folder: str, branch: str, left_out: Collection[str
     reflog = refs.read_reflog(reader, refs.HEADS + branch)
     if not refs.has_expired(reflog):  # an earlier branch may have had the same name
         tips = {entry.commit for entry in reflog}
-        snapshots = [commit for commit in snapshots if git.read_output(folder, "rev-parse", f"{commit}^") in tips]
+        snapshots = [commit for commit in snapshots if runner.read_git(folder, "rev-parse", f"{commit}^") in tips]
     return [commit for commit in snapshots if not holds_any_file(folder, commit, left_out)]
 
 
@@ -104,4 +104,4 @@ def record_landings(folder: str, results: Mapping[str, str]) -> None:
     """Record the commit that stands in for each key. A record has no effect on a branch that lacks that commit."""
     if results:
         updates = "".join(f"update {LANDED_REFS}/{commit} {result}\n" for commit, result in results.items())
-        git.read_output(folder, "update-ref", "--stdin", stdin_data=updates.encode())
+        runner.read_git(folder, "update-ref", "--stdin", stdin_data=updates.encode())

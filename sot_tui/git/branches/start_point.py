@@ -6,9 +6,9 @@ fetched state is used.
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.records import Record
-from sot_tui.git import git
+from sot_tui.git import repos, runner
 from sot_tui.git.branches import refs
-from sot_tui.git.timed_process import GitReader
+from sot_tui.git.runner import GitReader
 
 FETCH_TIMEOUT_S = 10
 MAX_LISTED_BRANCHES = 500
@@ -41,19 +41,19 @@ def choose_start_point(folder: str, requested: str, *, may_fetch: bool = True) -
     behind its remote branch, the remote one is used. If it has commits of its own, the local one is used.
     """
     not_found = NoBaseError(f"there is no branch {requested} to start from; nothing was made. See `git branch -a`")
-    if git.to_full_ref_name(requested) == requested:
-        if not git.run(folder, "rev-parse", "-q", "--verify", f"{requested}^{{commit}}").ok:
+    if repos.to_full_ref_name(requested) == requested:
+        if not runner.run_git(folder, "rev-parse", "-q", "--verify", f"{requested}^{{commit}}").ok:
             raise not_found
         return BranchStartPoint(requested, requested, "")
-    if not git.run(folder, "check-ref-format", refs.HEADS + requested).ok:
+    if not runner.run_git(folder, "check-ref-format", refs.HEADS + requested).ok:
         raise not_found
 
     # Find the local branch and its remote branch. Either may be missing.
     branch = refs.read_branch_refs(GitReader(folder), requested)
-    remotes = git.read_output(folder, "remote").split()
+    remotes = runner.read_git(folder, "remote").split()
     named_remote = "" if branch.commit else find_remote(remotes, refs.REMOTES + requested)
     if named_remote:
-        alias = git.read_output_or_empty(folder, "symbolic-ref", "-q", refs.REMOTES + requested)  # origin/HEAD
+        alias = runner.read_git_or_empty(folder, "symbolic-ref", "-q", refs.REMOTES + requested)  # origin/HEAD
         remote_ref = alias or refs.REMOTES + requested
         branch = refs.read_branch_refs(GitReader(folder), remote_ref.removeprefix(f"{refs.REMOTES}{named_remote}/"))
     else:
@@ -66,7 +66,7 @@ def choose_start_point(folder: str, requested: str, *, may_fetch: bool = True) -
     fetch = fetch_branch(folder, remote, remote_ref) if remote and may_fetch else None
     fetched = ""
     if remote_ref:
-        fetched = git.read_output_or_empty(folder, "rev-parse", "-q", "--verify", f"{remote_ref}^{{commit}}")
+        fetched = runner.read_git_or_empty(folder, "rev-parse", "-q", "--verify", f"{remote_ref}^{{commit}}")
     failure = ""
     if fetch and not fetch.ok:
         failure = f"could not fetch {remote_name} ({fetch.error.removeprefix('fatal: ')})"
@@ -101,7 +101,7 @@ def _choose_remote_ref(branch: refs.BranchRefs, name: str) -> str:
 
 
 def _count_commits_ahead_and_behind(folder: str, local: str, remote: str) -> tuple[int, int]:
-    ahead, behind = git.read_output(folder, "rev-list", "--left-right", "--count", f"{local}...{remote}", "--").split()
+    ahead, behind = runner.read_git(folder, "rev-list", "--left-right", "--count", f"{local}...{remote}", "--").split()
     return int(ahead), int(behind)
 
 
@@ -110,12 +110,12 @@ def find_remote(remotes: list[str], ref: str) -> str:
     return max((name for name in remotes if ref.startswith(f"{refs.REMOTES}{name}/")), key=len, default="")
 
 
-def fetch_branch(folder: str, remote: str, remote_ref: str) -> git.GitResult | None:
+def fetch_branch(folder: str, remote: str, remote_ref: str) -> runner.GitResult | None:
     """Fetch one remote-tracking ref and return git's result, or None if `sot-tui.fetch` is false."""
-    if git.read_output_or_empty(folder, "config", "--bool", "sot-tui.fetch") == "false":
+    if runner.read_git_or_empty(folder, "config", "--bool", "sot-tui.fetch") == "false":
         return None
     name = remote_ref.removeprefix(f"{refs.REMOTES}{remote}/")
-    return git.run(
+    return runner.run_git(
         folder, "fetch", "--quiet", "--no-tags", "--no-prune", "--no-recurse-submodules", "--no-auto-gc",
         "--no-write-fetch-head", "--", remote, f"+{refs.HEADS}{name}:{remote_ref}",
         timeout=FETCH_TIMEOUT_S, extra_env=_NO_PROMPTS, detached=True,
@@ -127,11 +127,11 @@ def list_base_choices(folder: str) -> tuple[str, tuple[str, ...]]:
 
     Local branches come before remote ones, and each group is sorted newest first.
     """
-    main = git.find_repository(folder).main
+    main = repos.find_repository(folder).main
     names = [
         name
         for prefix in (refs.HEADS, refs.REMOTES)
-        for name in git.read_output(
+        for name in runner.read_git(
             folder, "for-each-ref", "--sort=-committerdate", f"--count={MAX_LISTED_BRANCHES}",
             "--format=%(if)%(symref)%(then)%(else)%(refname:lstrip=2)%(end)", prefix,
         ).split()

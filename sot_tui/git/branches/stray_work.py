@@ -5,9 +5,9 @@ import re
 from collections.abc import Iterator
 
 from sot_tui.base.plurals import pluralize
-from sot_tui.git import git
+from sot_tui.git import runner
 from sot_tui.git.branches import landed, refs
-from sot_tui.git.timed_process import GitReader
+from sot_tui.git.runner import GitReader
 lazy from sot_tui.git.checkout import Checkout
 
 _SWITCH = re.compile(r"checkout: moving from (\S+) to ")
@@ -44,7 +44,7 @@ def _describe_submodules(top: str) -> Iterator[str]:
     if not os.path.exists(f"{top}/.gitmodules"):
         return
     options = ("--porcelain=2", "-z", "--no-renames", "--untracked-files=normal", "--ignore-submodules=none")
-    for entry in git.read_nul_separated_output(top, "status", *options):
+    for entry in runner.read_git_entries(top, "status", *options):
         match = _EDITED_SUBMODULE.fullmatch(entry)
         if match:
             yield f"edits in the submodule {match[1]}"

@@ -2,7 +2,7 @@
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.text import sanitize_line
-from sot_tui.git import checkout, git
+from sot_tui.git import checkout, repos, runner
 from sot_tui.git.branches import start_point
 from sot_tui.git.checks import inputs
 from sot_tui.git.checks.check import NO_TESTS, describe_skipped_tests
@@ -28,7 +28,7 @@ def try_base(context: MergeContext, folder: str, base: str | None = None, *, is_
     # A base that is a commit or only a remote branch is checked out under the name of the user's branch.
     branch = start.base if start.base and not start.missing_base_ref else work_tree.branch
     work_tree = work_tree.replace(base=branch, branch=branch, head=start.commit)
-    if marks.is_branch_marked(git.find_repository(folder), branch):  # that work never gets the user's rights
+    if marks.is_branch_marked(repos.find_repository(folder), branch):  # that work never gets the user's rights
         return _try_commit(context, work_tree, name, is_confined=True)
     result = _try_commit(context, work_tree, name, is_confined=is_confined)
     if result.has_passed or not is_confined:
@@ -62,7 +62,7 @@ def _check(context: MergeContext, plan: MergePlan, name: str) -> BaseResult:
     unapproved = inputs.find_unapproved_command(plan.common, plan.settings)
     if unapproved:
         raise RefusedError(f"its {unapproved} command is not approved")
-    tree = git.read_output(plan.source.path, "rev-parse", f"{plan.onto}^{{tree}}")
+    tree = runner.read_git(plan.source.path, "rev-parse", f"{plan.onto}^{{tree}}")
     if passed_trees.has_passed(plan, tree, FRESH_SECS):
         return BaseResult(has_passed=True, message=f"The check has just passed on {name}")
     passed_trees.forget_pass(plan, tree)

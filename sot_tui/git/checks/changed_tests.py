@@ -7,12 +7,12 @@ recognized by their file names, or by `inline_tests.py`. An edit is never read t
 import os
 import re
 
-from sot_tui.git import git, tree_edits
+from sot_tui.git import runner, tree_edits
 from sot_tui.git.checks import hunks, inline_tests, output
 from sot_tui.git.checks.check import BaseTestResult
 from sot_tui.git.merges.inspection import ABSENT_MODE, SUBMODULE_MODE, ChangedPath, list_changed_paths
 from sot_tui.git.merges.workbench import Workbench
-from sot_tui.git.timed_process import GitReader
+from sot_tui.git.runner import GitReader
 lazy from sot_tui.git.merges.context import MergeContext
 lazy from sot_tui.git.merges.plan import MergePlan
 
@@ -136,7 +136,7 @@ def run_base_tests(context: MergeContext, plan: MergePlan) -> BaseTestResult:
             originals[change.name] = _DELETE_FILE
         else:
             originals[change.name] = f"{change.old_mode} blob {change.old_id}"
-    swapped = tree_edits.replace_files_in_tree(GitReader(top, git.WRITE_TIMEOUT_S), tree, originals)
+    swapped = tree_edits.replace_files_in_tree(GitReader(top, runner.WRITE_TIMEOUT_S), tree, originals)
     with Workbench(context) as bench:
         outcome = bench.run_tests(plan, tree, swapped)
     if not outcome.failure or outcome.has_no_tests:  # the work may bring the project's first tests

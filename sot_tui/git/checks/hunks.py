@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.git import git
+from sot_tui.git import runner
 from sot_tui.git.checks.check import Hunk
 lazy from sot_tui.git.merges.inspection import ChangedPath
 
@@ -30,7 +30,7 @@ def read_edit(top: str, change: ChangedPath) -> FileEdit:
     def read_lines(mode: str, blob: str) -> list[str]:
         if not mode.startswith("100"):  # the mode of a regular file
             return []
-        result = git.run(top, "cat-file", "blob", blob)
+        result = runner.run_git(top, "cat-file", "blob", blob)
         if not result.ok:
             raise RefusedError(result.error)
         return re.findall(r"[^\n]*\n|[^\n]+", os.fsdecode(result.out))
@@ -41,7 +41,7 @@ def read_edit(top: str, change: ChangedPath) -> FileEdit:
         whole_file = [Hunk(change.name, 0, len(old), 0, len(new))] if old or new else []
         return FileEdit(old, new, whole_file)
     options = ("-U0", "--inter-hunk-context=0", "--text", "--no-ext-diff", "--no-textconv", "--no-color")
-    headers = _HEADER.findall(git.read_output(top, "diff", *options, change.old_id, change.id))
+    headers = _HEADER.findall(runner.read_git(top, "diff", *options, change.old_id, change.id))
     return FileEdit(old, new, [Hunk(change.name, *_to_slice(*line[:2]), *_to_slice(*line[2:])) for line in headers])
 
 

@@ -7,7 +7,7 @@ both `add` and that module, the base's tests are tried on a file with the new `a
 import os
 import re
 
-from sot_tui.git import git
+from sot_tui.git import runner
 from sot_tui.git.checks import hunks
 lazy from sot_tui.git.merges.inspection import ChangedPath
 
@@ -27,7 +27,7 @@ def restore_base_tests(top: str, change: ChangedPath) -> str | None:
     new_code, new_tests = _split_off_tests("".join(edit.new))
     if not (old_tests and edit.new) or old_tests == new_tests:
         return None
-    return git.read_output(top, "hash-object", "-w", "--stdin", stdin_data=os.fsencode(f"{new_code}\n{old_tests}"))
+    return runner.read_git(top, "hash-object", "-w", "--stdin", stdin_data=os.fsencode(f"{new_code}\n{old_tests}"))
 
 
 def _split_off_tests(source: str) -> tuple[str, str]:

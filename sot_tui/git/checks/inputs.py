@@ -3,7 +3,7 @@
 import os
 
 from sot_tui.base.text import short_hash
-from sot_tui.git import git, project, worktrees
+from sot_tui.git import project, repos, runner, worktrees
 from sot_tui.git.branches.operations import read_operation
 from sot_tui.git.checks.values import CheckInputs
 from sot_tui.git.merges import uncommitted
@@ -30,7 +30,7 @@ def find_unapproved_command(common: str, settings: project.ProjectSettings) -> s
 def read_approved_check(folder: str) -> str | None:
     """Return the project's check, or None if it has none that may run unattended. Raises SotError."""
     check = project.read_project_settings(folder).check
-    return check if check and approval.is_approved(git.find_common_git_folder(folder), check) else None
+    return check if check and approval.is_approved(repos.find_common_git_folder(folder), check) else None
 
 
 def read_inputs(work_tree: Checkout) -> CheckInputs:
@@ -46,8 +46,8 @@ def read_inputs_again(inputs: CheckInputs) -> CheckInputs:
     """Return `inputs` with the current hashes. Raises SotError or OSError."""
     settings = project.read_project_settings(inputs.top)
     facts: tuple[object, ...] = (
-        git.read_output_or_empty(inputs.top, "rev-parse", "HEAD"),
-        git.read_output(inputs.top, "for-each-ref", *inputs.refs),
+        runner.read_git_or_empty(inputs.top, "rev-parse", "HEAD"),
+        runner.read_git(inputs.top, "for-each-ref", *inputs.refs),
         settings.check_recipe,
         find_unapproved_command(inputs.common, settings),
     )

@@ -8,7 +8,7 @@ import re
 from collections import Counter
 
 from sot_tui.base.records import Record
-from sot_tui.git import git
+from sot_tui.git import runner
 from sot_tui.git.checks.changed_tests import MAX_NAMES, is_runner_setting, is_test_path
 
 _TEST_FILE = re.compile(r"(?:^|/)test[_-][^/]*$|(?:[._-](?:test|spec)s?|[a-z]Tests?)\.\w+$")
@@ -40,7 +40,7 @@ class _Hunk(Record):
 
 def find_lost_tests(top: str, old: str, new: str) -> tuple[str, ...]:
     """Return the files in which the tree `new` has lost tests that `old` ran. Raises RefusedError."""
-    entries = iter(git.read_nul_separated_output(top, "diff-tree", "-r", "-z", "-M", "--name-status", old, new))
+    entries = iter(runner.read_git_entries(top, "diff-tree", "-r", "-z", "-M", "--name-status", old, new))
     hunks = []
     lost = set()
     for status in entries:
@@ -70,7 +70,7 @@ def find_lost_tests(top: str, old: str, new: str) -> tuple[str, ...]:
 
 def _read_hunks(top: str, old: str, new: str, *paths: str) -> list[_Hunk]:
     pathspecs = (f":(literal){path}" for path in paths)
-    patch = git.read_output(top, "diff-tree", "-r", "-M", "-U0", old, new, "--", *pathspecs)
+    patch = runner.read_git(top, "diff-tree", "-r", "-M", "-U0", old, new, "--", *pathspecs)
     hunks = []
     for part in patch.split("\n@@ ")[1:]:
         lines = part.split("\n")

@@ -8,7 +8,7 @@ from contextlib import suppress
 
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.text import sanitize_line
-from sot_tui.git import changes, checkout, git, project
+from sot_tui.git import changes, checkout, project, repos, runner
 from sot_tui.git.branches import landed, stacked
 from sot_tui.git.branches.stray_work import list_stray_work
 from sot_tui.git.checks import inputs, untested
@@ -23,7 +23,7 @@ from sot_tui.git.conflict_forecast import MAX_LISTED_PATHS
 from sot_tui.git.merges import locking, passed_trees, planning, prompts, uncommitted, wording, workbench
 from sot_tui.git.merges.context import MergeContext, MergeFailureReason, MergeResult, MergeStage, MergeStoppedError
 from sot_tui.git.merges.dry_run import TrialMergeResult
-from sot_tui.git.timed_process import GitReader
+from sot_tui.git.runner import GitReader
 from sot_tui.git.working_copy.approval import HOW_TO_ANSWER
 from sot_tui.git.worktrees import join_names_with_limit
 lazy from sot_tui.git.merges.plan import MergePlan
@@ -69,7 +69,7 @@ class TurnCheck:
         Without `reuse_pass`, the check runs even if the same files have passed before.
         """
         try:
-            with locking.lock_repository(self._caller, git.find_common_git_folder(self._folder), gives_way=True):
+            with locking.lock_repository(self._caller, repos.find_common_git_folder(self._folder), gives_way=True):
                 plan = self._plan_work()
                 if keep_result and plan and self._is_repeat:
                     return self._report_earlier_result(plan)
@@ -109,7 +109,7 @@ class TurnCheck:
         if is_in_place and not uncommitted.read_uncommitted_files(top).names:
             return None
         plan = planning.plan_merge(self._context.home, top, occupants, clean=False)
-        committed = git.read_output(top, "rev-parse", f"{commit}^{{tree}}")
+        committed = runner.read_git(top, "rev-parse", f"{commit}^{{tree}}")
         names = plan.uncommitted_files
         tree = uncommitted.write_tree(top, names) if names else committed
         if tree != committed:

@@ -14,7 +14,7 @@ from sot_tui.base.errors import SotError
 from sot_tui.base.json_file import JsonFile
 from sot_tui.base.json_values import decode_stored, encode_value
 from sot_tui.base.records import Record
-from sot_tui.git import git
+from sot_tui.git import repos
 from sot_tui.git.checks.changed_tests import MAX_NAMES
 from sot_tui.git.merges.uncommitted import read_uncommitted_files
 
@@ -38,7 +38,7 @@ class _Sighting(Record):
 def remember_main_checkout(folder: str) -> None:
     """Call this before a task's agent starts in the worktree at `folder`."""
     with suppress(SotError, OSError):  # its check then goes by the files' times
-        _save(folder, _Sighting(_fingerprint_files(git.find_common_git_folder(folder))))
+        _save(folder, _Sighting(_fingerprint_files(repos.find_common_git_folder(folder))))
 
 
 def list_main_checkout_changes(folder: str, common: str, began: float, ended: float) -> tuple[str, ...]:
@@ -89,7 +89,7 @@ def _changed_at(main: str, name: str) -> float:
 
 
 def _open_file(folder: str) -> JsonFile:
-    return JsonFile(Disk(), f"{git.find_git_folder(folder)}/{_FILE}")
+    return JsonFile(Disk(), f"{repos.find_git_folder(folder)}/{_FILE}")
 
 
 def _save(folder: str, sighting: _Sighting) -> None:

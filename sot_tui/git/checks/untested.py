@@ -16,7 +16,7 @@ lazy from pygments.lexers import TextLexer, find_lexer_class_for_filename
 lazy from pygments.token import Comment, String
 
 from sot_tui.base.errors import RefusedError, SotError, describe_error
-from sot_tui.git import git, tree_edits
+from sot_tui.git import runner, tree_edits
 from sot_tui.git.checks import hunks, inputs
 from sot_tui.git.checks.changed_tests import CheckFiles
 from sot_tui.git.checks.check import Hunk, UntestedSearch
@@ -26,7 +26,7 @@ from sot_tui.git.merges.context import MergeContext, MergeFailureReason, MergeSt
 from sot_tui.git.merges.inspection import ABSENT_MODE, list_changed_paths
 from sot_tui.git.merges.workbench import Workbench
 from sot_tui.git.reviews.views import classify_generated_files
-from sot_tui.git.timed_process import GitReader
+from sot_tui.git.runner import GitReader
 lazy from sot_tui.git.checks.values import CheckDetails
 lazy from sot_tui.git.merges.plan import MergePlan
 
@@ -159,6 +159,6 @@ def _undo_hunks(top: str, details: CheckDetails, group: Sequence[Hunk]) -> str:
         old, lines, _ = hunks.read_edit(top, change)
         for hunk in reversed(own):  # from the end, so that the earlier line numbers stay valid
             lines[hunk.start : hunk.end] = old[hunk.old_start : hunk.old_end]
-        blob = git.read_output(top, "hash-object", "-w", "--stdin", stdin_data=os.fsencode("".join(lines)))
+        blob = runner.read_git(top, "hash-object", "-w", "--stdin", stdin_data=os.fsencode("".join(lines)))
         files[change.name] = "" if change.old_mode == ABSENT_MODE else f"{change.old_mode} blob {blob}"
-    return tree_edits.replace_files_in_tree(GitReader(top, git.WRITE_TIMEOUT_S), details.work_tree, files)
+    return tree_edits.replace_files_in_tree(GitReader(top, runner.WRITE_TIMEOUT_S), details.work_tree, files)

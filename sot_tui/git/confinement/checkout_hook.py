@@ -4,9 +4,10 @@ import os
 
 from sot_tui.base import runner
 from sot_tui.base.errors import SotError, describe_error
-from sot_tui.git import git, project
+from sot_tui.git import project, repos
 from sot_tui.git.confinement.commands import choose_rights
 from sot_tui.git.merges import hooks
+from sot_tui.git.runner import WRITE_TIMEOUT_S, read_git
 from sot_tui.git.working_copy.environment import find_working_copy
 
 _FAILED = "git's post-checkout hook failed"
@@ -16,12 +17,12 @@ def run_confined(main: str, top: str) -> list[str]:
     """Do what `git worktree add` does last, and return any warning."""
 
     def run(argv: tuple[str, ...], environ: dict[str, str]) -> int:
-        return runner.run_program(argv, git.WRITE_TIMEOUT_S, env=environ, cwd=top).code
+        return runner.run_program(argv, WRITE_TIMEOUT_S, env=environ, cwd=top).code
 
     try:
-        head = git.read_output(top, "rev-parse", "HEAD")
+        head = read_git(top, "rev-parse", "HEAD")
         config = dict(project.read_git_config(main))
-        installed = hooks.find_hooks(main, git.find_common_git_folder(main), config, head, ("post-checkout",))
+        installed = hooks.find_hooks(main, repos.find_common_git_folder(main), config, head, ("post-checkout",))
         copy = find_working_copy(top) if installed else None
         if copy is None:
             return []

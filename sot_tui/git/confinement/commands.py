@@ -9,7 +9,7 @@ from sot_tui.agents.denied_paths import list_denied_paths
 from sot_tui.agents.sandboxes import caches
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.paths import is_inside
-from sot_tui.git import git, side_folders
+from sot_tui.git import repos, side_folders
 from sot_tui.git.confinement.access import CANNOT_CONFINE, START_ATTEMPTS, Access, GitFolder
 from sot_tui.git.working_copy import disposable
 lazy from sot_tui.git.confinement.system import SystemConfinement
@@ -121,5 +121,5 @@ def choose_rights(copy: WorkingCopy) -> CommandRights:
     """Return the rights of the commands in a linked worktree. Raises RefusedError or OSError."""
     if not copy.is_sandboxed:
         return CommandRights()
-    common = git.find_common_git_folder(copy.top)
+    common = repos.find_common_git_folder(copy.top)
     return Confinement(copy, common, side_folders.create(side_folders.CACHES, copy.top))

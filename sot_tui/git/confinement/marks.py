@@ -10,7 +10,7 @@ from sot_tui.base import paths
 from sot_tui.base.disk import Disk
 from sot_tui.base.text import short_hash
 from sot_tui.git import side_folders, worktrees
-lazy from sot_tui.git.git import Repository
+from sot_tui.git.worktrees import Repository
 
 _EVENTS = (
     "commit-msg", "post-checkout", "post-index-change", "post-merge", "pre-auto-gc", "pre-merge-commit",

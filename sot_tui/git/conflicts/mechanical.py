@@ -8,10 +8,10 @@ from collections.abc import Sequence
 
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.records import Record
-from sot_tui.git import git, tree_edits
+from sot_tui.git import runner, tree_edits
 from sot_tui.git.conflicts import changelog
 from sot_tui.git.working_copy import toolchains
-lazy from sot_tui.git.timed_process import GitReader
+lazy from sot_tui.git.runner import GitReader
 
 PLAIN_FILE = "100644 blob "
 
@@ -100,7 +100,7 @@ def _list_files(reader: GitReader, tree: str, paths: Sequence[str]) -> dict[str,
 
 
 def _leave_out_attributed_files(reader: GitReader, paths: Sequence[str]) -> list[str]:
-    fields = reader.read_output_bytes("check-attr", "-z", "--stdin", "merge", stdin=git.join_with_nul(paths))
+    fields = reader.read_output_bytes("check-attr", "-z", "--stdin", "merge", stdin=runner.join_with_nul(paths))
     drivers = os.fsdecode(fields).split("\0")[2::3]
     return [path for path, driver in zip(paths, drivers, strict=True) if driver in {"unspecified", "set", "text"}]
 

@@ -7,7 +7,7 @@ and a merge into it keeps its files.
 from sot_tui.base.records import Record
 from sot_tui.git.branches import landed
 from sot_tui.git.merges import commits, dry_run, prompts, wording
-from sot_tui.git.timed_process import GitReader
+from sot_tui.git.runner import GitReader
 lazy from sot_tui.git.checkout import Checkout
 
 

@@ -3,7 +3,7 @@
 from collections import Counter
 from enum import Enum, auto
 
-from sot_tui.git import git
+from sot_tui.git import repos, runner
 from sot_tui.git.conflicts.changelog import is_changelog
 from sot_tui.git.merges import dry_run
 lazy from sot_tui.git.merges.commits import CommitsToMerge
@@ -37,7 +37,7 @@ def find_replay_fault(
             is_resolved = set(replayed.conflicts) <= set(merged.resolved_files)
             return None if is_resolved else ReplayFault.CONFLICT
         tree = replayed.tree
-    dropped = set(git.list_changed_files(folder, tree, merged.tree)) - set(merged.resolved_files)
+    dropped = set(repos.list_changed_files(folder, tree, merged.tree)) - set(merged.resolved_files)
     return ReplayFault.DROPS_CHANGES if dropped and commits.has_merges else None
 
 
@@ -48,10 +48,10 @@ def _may_differ_from_merge(folder: str, commits: CommitsToMerge, onto: str) -> b
     if not commits.behind:
         return False
     ids = "".join(f"{commit.id}\n" for commit in commits.own).encode()
-    listing = git.read_output(
+    listing = runner.read_git(
         folder, "diff-tree", "--stdin", "--no-commit-id", "-r", "-z", "--name-only", stdin_data=ids
     )
     edits = Counter(filter(None, listing.split("\0")))
     # Nearly every task adds to the changelog, whose conflicts the landing resolves.
     reworked = {path for path, count in edits.items() if count > 1 and not is_changelog(path)}
-    return bool(reworked) and not reworked.isdisjoint(git.list_changed_files(folder, commits.fork, onto))
+    return bool(reworked) and not reworked.isdisjoint(repos.list_changed_files(folder, commits.fork, onto))

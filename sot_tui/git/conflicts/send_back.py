@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence
 
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.records import Record
-from sot_tui.git import git
+from sot_tui.git import runner
 from sot_tui.git.branches import base_branch
 from sot_tui.git.conflicts.changelog import is_changelog
 from sot_tui.git.merges import prompts
@@ -135,4 +135,4 @@ def _list_files(snapshot: GitSnapshot) -> frozenset[str]:
 
 def _list_changes_of_base(snapshot: GitSnapshot) -> list[str]:
     args = ("diff-tree", "-r", "-z", "--name-only", snapshot.fork, snapshot.base_commit)
-    return git.read_nul_separated_output(snapshot.work_tree.top, *args) if snapshot.base_commit else []
+    return runner.read_git_entries(snapshot.work_tree.top, *args) if snapshot.base_commit else []

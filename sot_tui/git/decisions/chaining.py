@@ -9,14 +9,14 @@ from collections.abc import Sequence
 from itertools import takewhile
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.git import checkout as checkouts, git, worktrees
+from sot_tui.git import checkout as checkouts, repos, runner, worktrees
 from sot_tui.git.branches import base_branch, refs
 from sot_tui.git.checkout import Checkout
 from sot_tui.git.decisions import guard, recording
 from sot_tui.git.decisions.moving import FollowerMove, MoveConflict, MovedTask
 from sot_tui.git.decisions.obstacles import Remedy, make_finder, refuse_if_in_turn
 from sot_tui.git.merges import locking, prompts
-from sot_tui.git.timed_process import GitReader
+from sot_tui.git.runner import GitReader
 from sot_tui.git.worktrees import join_names_with_limit
 lazy from sot_tui.git.merges.context import MergeContext
 
@@ -28,7 +28,7 @@ def go_on_from(
 
     It stops at the first task whose change does not apply. Raises SotError or OSError.
     """
-    with locking.lock_repository(context, git.find_common_git_folder(folder)):
+    with locking.lock_repository(context, repos.find_common_git_folder(folder)):
         picked = [checkouts.find_checkout(other) for other in other_folders]
         unwanted = {checkouts.find_checkout(other).branch for other in unwanted_folders}
         return _Chain(context, checkouts.find_checkout(folder), picked, unwanted).build()
@@ -109,9 +109,9 @@ class _Chain:
         lowest = self._tasks[0]
         if lowest.base in self._unwanted:
             return 0
-        forks = (git.read_output(task.top, "merge-base", task.head, lowest.base_ref) for task in self._tasks[1:])
+        forks = (runner.read_git(task.top, "merge-base", task.head, lowest.base_ref) for task in self._tasks[1:])
         # Otherwise the move would take newer commits of the target away from the others.
-        if not all(git.is_known_ancestor(lowest.top, fork, lowest.head) for fork in forks):
+        if not all(repos.is_known_ancestor(lowest.top, fork, lowest.head) for fork in forks):
             return 0
         count = 1
         while count < len(self._tasks) - 1:

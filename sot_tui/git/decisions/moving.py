@@ -9,12 +9,12 @@ from collections.abc import Sequence
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.records import Record
-from sot_tui.git import git, remove_worktree, worktrees
+from sot_tui.git import remove_worktree, repos, runner, worktrees
 from sot_tui.git.branches import base_branch, landed, refs, stacked
 from sot_tui.git.confinement import marks
 from sot_tui.git.decisions import recording
 from sot_tui.git.merges import dry_run, uncommitted
-from sot_tui.git.timed_process import GitReader
+from sot_tui.git.runner import GitReader
 lazy from sot_tui.git.checkout import Checkout
 lazy from sot_tui.git.decisions.rejected import RejectedWorkFinder
 
@@ -62,11 +62,11 @@ class FollowerMove:
     def is_needed(self) -> bool:
         """Whether the checkout has another base, or lacks some of that base's present work."""
         checkout = self._checkout
-        return checkout.base != self._base or not git.is_known_ancestor(self._top, self._onto, checkout.head)
+        return checkout.base != self._base or not repos.is_known_ancestor(self._top, self._onto, checkout.head)
 
     def run(self) -> MovedTask | MoveConflict:
         checkout = self._checkout
-        marks.pass_on(git.find_repository(self._top), self._base, self._top)
+        marks.pass_on(repos.find_repository(self._top), self._base, self._top)
         old_version = self._read_version()
         files = uncommitted.read_uncommitted_files(self._top)
         old = _snapshot_files(self._top, checkout.head, files.names)
@@ -83,8 +83,8 @@ class FollowerMove:
             raise RefusedError(f"Git has locked {self._top}. Try again when it has finished")
         uncommitted.replace_files(self._top, files.names, old, moved.tree)
         reason = f"move onto {self._base}"
-        git.read_output(self._top, "update-ref", "-m", reason, refs.HEADS + checkout.branch, head, checkout.head)
-        git.read_output(self._top, "reset", "--quiet")
+        runner.read_git(self._top, "update-ref", "-m", reason, refs.HEADS + checkout.branch, head, checkout.head)
+        runner.read_git(self._top, "reset", "--quiet")
         base_branch.write_worktree_origin(checkout.git_folder, self.new_origin)
         saved_as = f"{MOVED_REFS}/{checkout.branch}/{old}"
         return MovedTask(self._top, self._base, saved_as, old_version, self._read_version())
@@ -95,7 +95,7 @@ class FollowerMove:
     def _find_new_start(self) -> str:
         """Return the commit from which a new follower of the remaining base would start."""
         base = refs.read_branch_refs(self._reader, self._base)
-        tip = git.read_output(self._top, "rev-parse", "--verify", base.local_or_remote_ref)
+        tip = runner.read_git(self._top, "rev-parse", "--verify", base.local_or_remote_ref)
         if self._base == self._finder.final_target:
             # An earlier task may have landed by a pull request that the user has not pulled yet.
             newer = (commit for commit in base.remotes.values() if refs.is_ancestor(self._reader, tip, commit))
@@ -110,11 +110,11 @@ class FollowerMove:
         """Return the newest commits of the branch that are not its own work."""
         checkout = self._checkout
         borrowed = [commit for commits in self._finder.find_predecessors().values() for commit in commits]
-        borrowed += [commit for commit in checkout.dropped if git.is_known_ancestor(self._top, commit, checkout.head)]
+        borrowed += [commit for commit in checkout.dropped if repos.is_known_ancestor(self._top, commit, checkout.head)]
         for base in dict.fromkeys((checkout.base, self._base, self._finder.final_target)):
             comparison = landed.compare_commit_with_target_branch(self._reader, base, checkout.head, checkout.branch)
             borrowed += [comparison.fork, *comparison.squashed, *dict(comparison.snapshots)]
-        return git.read_output(self._top, "merge-base", "--independent", *filter(None, borrowed)).split()
+        return runner.read_git(self._top, "merge-base", "--independent", *filter(None, borrowed)).split()
 
     def _apply(self, commit: str) -> dry_run.TrialMergeResult:
         """Put the branch's own change up to `commit` on the new start."""
@@ -131,12 +131,12 @@ class FollowerMove:
         own = (self._checkout.head, "--not", self._onto, *self._borrowed, "--")
         tip = self._onto
         waiting = []
-        for commit in git.read_output(self._top, "rev-list", "--reverse", "--first-parent", *own).split():
+        for commit in runner.read_git(self._top, "rev-list", "--reverse", "--first-parent", *own).split():
             waiting.append(commit)
             tree = self._apply(commit).tree
             if not tree:
                 continue
-            if tree != git.read_output(self._top, "rev-parse", f"{tip}^{{tree}}"):
+            if tree != runner.read_git(self._top, "rev-parse", f"{tip}^{{tree}}"):
                 tip = self._commit_like(waiting, tree, tip)
             waiting = []
         return tip
@@ -144,11 +144,11 @@ class FollowerMove:
     def _commit_like(self, originals: Sequence[str], tree: str, parent: str) -> str:
         """Commit a tree with the messages of `originals`, and with the author and date of the first."""
         log = ("log", "--no-walk=unsorted", "--no-show-signature", "--date=raw")
-        name, email, date = git.read_output(self._top, *log, "--format=%an%n%ae%n%ad", originals[0], "--").split("\n")
+        name, email, date = runner.read_git(self._top, *log, "--format=%an%n%ae%n%ad", originals[0], "--").split("\n")
         author = {"GIT_AUTHOR_NAME": name, "GIT_AUTHOR_EMAIL": email, "GIT_AUTHOR_DATE": date}
-        message = git.read_output(self._top, *log, "--format=%B", *originals, "--")
+        message = runner.read_git(self._top, *log, "--format=%B", *originals, "--")
         args = ("commit-tree", *uncommitted.list_signing_options(self._top), "-p", parent, tree)
-        return git.read_output(self._top, *args, stdin_data=os.fsencode(message), extra_env=author)
+        return runner.read_git(self._top, *args, stdin_data=os.fsencode(message), extra_env=author)
 
 
 def _snapshot_files(folder: str, head: str, names: Sequence[str]) -> str:

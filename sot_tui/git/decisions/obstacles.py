@@ -13,7 +13,7 @@ from sot_tui.git.decisions.moving import FollowerMove, MoveConflict, MovedTask
 from sot_tui.git.decisions.rejected import RejectedWorkFinder
 from sot_tui.git.merges import dry_run, locking, planning, prompts, uncommitted
 from sot_tui.git.merges.target import list_agents_and_shells_in_checkout
-from sot_tui.git.timed_process import GitReader
+from sot_tui.git.runner import GitReader
 lazy from sot_tui.git.merges.context import MergeContext
 
 

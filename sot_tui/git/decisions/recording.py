@@ -12,7 +12,7 @@ from sot_tui.git.decisions.decisions import DecidedWork, Decision
 from sot_tui.git.outcomes.folder_ids import ensure_folder_id, read_folder_id
 from sot_tui.git.outcomes.known_repositories import find_former_location
 from sot_tui.git.reviews.objects import ReviewDiffReader
-from sot_tui.git.timed_process import GitReader
+from sot_tui.git.runner import GitReader
 lazy from sot_tui.git.changes import GitSnapshot
 lazy from sot_tui.git.checkout import Checkout
 

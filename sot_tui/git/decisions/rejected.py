@@ -6,7 +6,7 @@ from functools import cached_property
 from sot_tui.git import worktrees
 from sot_tui.git.branches import base_branch, landed, refs, stacked
 from sot_tui.git.decisions import recording
-from sot_tui.git.timed_process import GitReader
+from sot_tui.git.runner import GitReader
 lazy from sot_tui.git.checkout import Checkout
 lazy from sot_tui.git.decisions.decisions import DecidedWork, Decision
 

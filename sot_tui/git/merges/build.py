@@ -7,7 +7,7 @@ conflicted. Where sot-tui resolves a file itself, as with a changelog, the build
 from collections.abc import Sequence
 
 from sot_tui.base.records import Record
-from sot_tui.git import git
+from sot_tui.git import repos, runner
 from sot_tui.git.conflicts.replay import ReplayFault
 from sot_tui.git.merges import dry_run, hooks, inspection, messages, prompts, wording
 from sot_tui.git.merges.context import CommandExitAndOutput, MergeFailureReason, MergeStoppedError
@@ -127,7 +127,7 @@ class MergeCommitBuilder:
         if not self._hooks:
             return False
         versions = (plan.result.tree,) if plan.result.tree else (plan.commits.start, plan.source.head)
-        names = {name for tree in versions for name in git.list_changed_files(plan.checkout, plan.target_tip, tree)}
+        names = {name for tree in versions for name in repos.list_changed_files(plan.checkout, plan.target_tip, tree)}
         return bool(hook_runner.select_hook_files(plan, names))
 
     def _squash(self) -> None:
@@ -198,7 +198,7 @@ class MergeCommitBuilder:
         outcome = scratch.run_git_as_user("rebase", "--quiet", "--reapply-cherry-picks", *upstream, plan.source.branch)
         seen_positions = set()
         while outcome.code:
-            position = git.read_output_or_empty(scratch.path, "rev-parse", "HEAD", "REBASE_HEAD")
+            position = runner.read_git_or_empty(scratch.path, "rev-parse", "HEAD", "REBASE_HEAD")
             if position in seen_positions:  # continuing made no progress
                 raise self._build_commit_refused_error(outcome)
             seen_positions.add(position)
@@ -280,4 +280,4 @@ class MergeCommitBuilder:
     def _branch_has_merge_commits(self) -> bool:
         plan = self._plan
         own_commits = f"{plan.commits.start}..{plan.source.head}"
-        return bool(git.read_output(plan.source.path, "rev-list", "--merges", "-n1", own_commits, "--"))
+        return bool(runner.read_git(plan.source.path, "rev-list", "--merges", "-n1", own_commits, "--"))

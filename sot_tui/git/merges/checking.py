@@ -9,7 +9,7 @@ from sot_tui.base.clock import format_age
 from sot_tui.base.config import load_config
 from sot_tui.base.records import Record
 from sot_tui.base.text import short_hash
-from sot_tui.git import git, project
+from sot_tui.git import project, runner
 from sot_tui.git.checks import totals
 from sot_tui.git.checks.check import PassEvidence
 from sot_tui.git.checks.output import count_skipped_tests, excerpt_failure, pick_failure_line
@@ -197,11 +197,11 @@ class ScratchCommands:
         folder = self._scratch.working_copy.git_folder
         index = {"GIT_INDEX_FILE": shutil.copy2(f"{folder}/index", f"{folder}/index-before")}  # it may run `git add`
         diff = (f"--git-dir={folder}", f"--work-tree={top}", "diff", "--name-only", "-z", "--ignore-submodules=all")
-        before = git.read_nul_separated_output(top, *diff, extra_env=index)  # wrong line ends always count as changed
+        before = runner.read_git_entries(top, *diff, extra_env=index)  # wrong line ends always count as changed
         outcome = self._run_command(step, self._commands[step])
         if outcome.failure:
             return outcome
-        names = sorted(set(git.read_nul_separated_output(top, *diff, extra_env=index)) - set(before))
+        names = sorted(set(runner.read_git_entries(top, *diff, extra_env=index)) - set(before))
         return outcome.replace(failure=f"rewrote the tracked {join_names_with_limit(names, 3)}") if names else outcome
 
     def _run_command(self, step: MergeFailureReason, command: str) -> StepOutcome:

@@ -5,12 +5,11 @@ from collections.abc import Sequence
 from contextlib import suppress
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.git import git, removal, remove_worktree, worktrees
-from sot_tui.git.git import Repository
+from sot_tui.git import removal, remove_worktree, repos, runner, worktrees
 from sot_tui.git.merges.target import list_agents_and_shells_in_checkout
 from sot_tui.git.remove_worktree import NO_CONSENT, RemovalConsent
 from sot_tui.git.working_copy import disposable
-from sot_tui.git.worktrees import Worktree
+from sot_tui.git.worktrees import Repository, Worktree
 lazy from sot_tui.agents.occupant import AgentOrShellInFolder
 lazy from sot_tui.comm.home import CommHome
 lazy from sot_tui.git.merges.context import MergeContext
@@ -74,8 +73,8 @@ def _state_terms(target: str, consent: RemovalConsent, ending: Sequence[AgentOrS
 
 def list_ignored_files_to_lose(folder: str) -> tuple[str, ...]:
     """Name the ignored files that exist only in a worktree of ours, as its reason to stay does. Raises RefusedError."""
-    top = git.read_output(folder, "rev-parse", "--show-toplevel")
-    if not os.path.exists(f"{git.find_git_folder(top)}/{worktrees.ORIGIN_FILE}"):
+    top = runner.read_git(folder, "rev-parse", "--show-toplevel")
+    if not os.path.exists(f"{repos.find_git_folder(top)}/{worktrees.ORIGIN_FILE}"):
         return ()
     return disposable.find_files_blocking_removal(top, disposable.list_ignored_paths(top, "traditional"))
 
@@ -102,7 +101,7 @@ def remove_merged_worktree(
         raise RefusedError(f"{busy[0]} has started working there")
     if confirmed:
         # The check may have taken minutes, and no agent should end for a worktree that stays.
-        repo = git.find_repository(source.path)
+        repo = repos.find_repository(source.path)
         reason = find_reason_to_keep_worktree(context.home, repo, source, target, confirmed, consent=consent)
         if reason:
             raise RefusedError(reason)
@@ -114,10 +113,10 @@ def remove_merged_worktree(
                 raise
     if confirmed_rows:
         remove_worktree.wait_until_folder_is_unused(context.home.clock, source.path)
-    repo = git.find_repository(source.path)
+    repo = repos.find_repository(source.path)
     if source not in repo.linked:
         raise RefusedError(f"{source.branch} has changed since")
-    is_merged = git.is_known_ancestor(source.path, "HEAD", git.to_full_ref_name(target))
+    is_merged = repos.is_known_ancestor(source.path, "HEAD", repos.to_full_ref_name(target))
     state = removal.read_state(context.home, repo, source, target, as_merged=is_merged)
     reason = removal.remove(context.home.clock, repo, state, _state_terms(target, consent, ())).branch_error
     return f"Removed its worktree; the branch stays: {reason}" if reason else "Removed its worktree and branch"

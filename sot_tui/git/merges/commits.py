@@ -4,10 +4,10 @@ import re
 from collections.abc import Collection
 
 from sot_tui.base.records import Record
-from sot_tui.git import git
+from sot_tui.git import runner
 from sot_tui.git.branches import landed, refs
 from sot_tui.git.merges import dry_run
-from sot_tui.git.timed_process import GitReader
+from sot_tui.git.runner import GitReader
 lazy from sot_tui.git.checkout import Checkout
 
 
@@ -107,7 +107,7 @@ def select_commits_to_merge(
     if is_current or holds_remotes:
         behind = comparison.behind
     else:
-        behind = int(git.read_output(work_tree.top, "rev-list", "--count", f"{tip}..{onto}"))
+        behind = int(runner.read_git(work_tree.top, "rev-list", "--count", f"{tip}..{onto}"))
     return CommitsToMerge(
         start,
         comparison.fork,
@@ -142,7 +142,7 @@ def read_commits(top: str, ids: Collection[str]) -> tuple[OwnCommit, ...]:
     if not ids:
         return ()
     args = ("rev-list", "--no-walk=unsorted", "--format=>%H %at %P>%s", "--stdin")
-    log = git.read_output(top, *args, stdin_data="\n".join(ids).encode())
+    log = runner.read_git(top, *args, stdin_data="\n".join(ids).encode())
     return tuple(
         OwnCommit(commit, subject, is_merge=" " in parents, authored_at=at)
         for commit, at, parents, subject in re.findall(r"(?m)^>(\w+) (\d*) (.*?)>(.*)", log)

@@ -7,10 +7,10 @@ lazy from tempfile import TemporaryDirectory
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.records import Record
-from sot_tui.git import git, tree_edits
+from sot_tui.git import repos, runner, tree_edits
 from sot_tui.git.conflicts import changelog, mechanical
 from sot_tui.git.conflicts.mechanical import LockConflict, MergedTree
-from sot_tui.git.timed_process import GitReader
+from sot_tui.git.runner import GitReader
 
 _PLAIN_INDEX = ("-c", "core.sparseCheckout=false", "-c", "core.splitIndex=false")
 _CONFLICT = re.compile(rb"(?ms)^<{7,} \w{40,}[^\n]*\n(.*?)^(?:\|{7,} .*?^)?={7,}\r?\n(.*?)^>{7,} \w{40,}[^\n]*\n")
@@ -43,7 +43,7 @@ def compute_trial_merge(folder: str, onto: str, tip: str, earlier: Sequence[str]
     the branch does not conflict with its own squash.
     """
     reader = GitReader(folder)
-    bases = git.read_output(folder, "merge-base", "--all", tip, onto, *earlier).split() if earlier else []
+    bases = runner.read_git(folder, "merge-base", "--all", tip, onto, *earlier).split() if earlier else []
     base = _combine_bases(reader, bases, onto) if bases else ""
     merged = merge_from_base(folder, base, onto, tip) if base else merge_as_git_does(folder, onto, tip)
     settled = []
@@ -54,9 +54,9 @@ def compute_trial_merge(folder: str, onto: str, tip: str, earlier: Sequence[str]
         tree = tree_edits.replace_files_in_tree(reader, base, _list_entries(reader, onto, settled))
         base = commit_tree(folder, tree, base)
         merged = merge_from_base(folder, base, onto, tip)
-    changed = git.list_changed_files(folder, onto, merged.tree)
+    changed = repos.list_changed_files(folder, onto, merged.tree)
     if merged.conflicts or any(map(changelog.is_changelog, changed)):
-        sides = (base or git.read_output(folder, "merge-base", onto, tip), onto, tip)
+        sides = (base or runner.read_git(folder, "merge-base", onto, tip), onto, tip)
         merged = mechanical.resolve(reader, sides, merged, changed)
     is_special = bool(earlier or merged.changelogs or merged.lock_files)
     return TrialMergeResult(
@@ -68,12 +68,12 @@ def commit_tree(folder: str, tree: str, *parents: str) -> str:
     """Create a throwaway commit of `tree`, for use in further trial merges."""
     options = [word for parent in parents for word in ("-p", parent)]
     args = ("commit-tree", "--no-gpg-sign", "-m", "Trial merge", *options, f"{tree}^{{tree}}")
-    return git.read_output(folder, *args, extra_env=git.PLACEHOLDER_IDENTITY)
+    return runner.read_git(folder, *args, extra_env=runner.PLACEHOLDER_IDENTITY)
 
 
 def find_boundary(folder: str, onto: str, tip: str, earlier: Sequence[str]) -> str:
     """Return a commit whose history has all of `tip` but its own work, as `git rebase --onto` needs one."""
-    bases = git.read_output(folder, "merge-base", "--all", tip, onto, *earlier).split()
+    bases = runner.read_git(folder, "merge-base", "--all", tip, onto, *earlier).split()
     # A rebase ignores this commit's files. They are those of the earlier work, which a prompt compares with the target.
     return bases[0] if len(bases) == 1 else commit_tree(folder, earlier[-1], *bases)
 
@@ -141,7 +141,7 @@ def merge_from_base(folder: str, base: str, onto: str, tip: str) -> MergedTree:
 
 
 def merge_as_git_does(folder: str, onto: str, tip: str) -> MergedTree:
-    result = git.run(folder, "merge-tree", "--write-tree", "--name-only", "--no-messages", "-z", onto, tip)
+    result = runner.run_git(folder, "merge-tree", "--write-tree", "--name-only", "--no-messages", "-z", onto, tip)
     if not result.out:  # these options came with git 2.38
         return _merge_in_temporary_index(folder, onto, tip)
     tree, *conflicts = filter(None, os.fsdecode(result.out).split("\0"))
@@ -152,20 +152,20 @@ def merge_as_git_does(folder: str, onto: str, tip: str) -> MergedTree:
 
 def _merge_in_temporary_index(folder: str, onto: str, tip: str) -> MergedTree:
     """Merge with `git merge-recursive` in an empty temp folder. It follows renames and writes only merged files."""
-    bases = git.read_output(folder, "merge-base", "--all", onto, tip).split()
+    bases = runner.read_git(folder, "merge-base", "--all", onto, tip).split()
     with TemporaryDirectory(prefix="sot-merge-") as scratch:
         empty = f"{scratch}/tree"
         os.mkdir(empty)
-        env = {"GIT_DIR": git.find_git_folder(folder), "GIT_INDEX_FILE": f"{scratch}/index", "GIT_WORK_TREE": empty}
-        git.read_output(empty, *_PLAIN_INDEX, "read-tree", onto, extra_env=env)
-        result = git.run(empty, *_PLAIN_INDEX, "merge-recursive", *bases, "--", onto, tip, extra_env=env)
+        env = {"GIT_DIR": repos.find_git_folder(folder), "GIT_INDEX_FILE": f"{scratch}/index", "GIT_WORK_TREE": empty}
+        runner.read_git(empty, *_PLAIN_INDEX, "read-tree", onto, extra_env=env)
+        result = runner.run_git(empty, *_PLAIN_INDEX, "merge-recursive", *bases, "--", onto, tip, extra_env=env)
         if not result.ok and b"CONFLICT" not in result.out:
             raise RefusedError(result.error)
-        stages = git.read_nul_separated_output(empty, "ls-files", "--unmerged", "-z", extra_env=env)
+        stages = runner.read_git_entries(empty, "ls-files", "--unmerged", "-z", extra_env=env)
         conflicts = tuple(dict.fromkeys(entry.partition("\t")[2] for entry in stages))
         update = ("update-index", "--add", "--remove", "--replace", "-z", "--stdin")
-        git.read_output(empty, *_PLAIN_INDEX, *update, stdin_data=git.join_with_nul(conflicts), extra_env=env)
-        tree = git.read_output(empty, *_PLAIN_INDEX, "write-tree", extra_env=env)
+        runner.read_git(empty, *_PLAIN_INDEX, *update, stdin_data=runner.join_with_nul(conflicts), extra_env=env)
+        tree = runner.read_git(empty, *_PLAIN_INDEX, "write-tree", extra_env=env)
         if not result.ok and not conflicts:
             conflicts = ("renamed folders",)
         return MergedTree(tree, conflicts)

@@ -11,7 +11,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.git import git
+from sot_tui.git import repos, runner
 from sot_tui.git.merges import hooks, inspection
 
 JOURNAL_FILE = "sot-tui-merge"
@@ -27,7 +27,7 @@ _SECTOR = 512
 def is_fast_forward_in_progress(top: str) -> bool:
     """Return whether a merge is updating this checkout right now, or a killed merge's git process still is."""
     try:
-        with open(f"{git.find_git_folder(top)}/{JOURNAL_FILE}", "rb") as journal:
+        with open(f"{repos.find_git_folder(top)}/{JOURNAL_FILE}", "rb") as journal:
             fcntl.flock(journal, fcntl.LOCK_SH | fcntl.LOCK_NB)
     except BlockingIOError:
         return True
@@ -40,9 +40,9 @@ def find_interrupted_fast_forward(top: str, git_folder: str) -> tuple[str, str] 
     """Return the old and new commit ids if a fast-forward of this checkout's branch was interrupted, else None."""
     with suppress(FileNotFoundError, ValueError), open(f"{git_folder}/{JOURNAL_FILE}", encoding="ascii") as journal:
         old, new, *reflog_length = journal.read().split()
-        if old == git.read_output(top, "rev-parse", "HEAD") and git.run(top, "cat-file", "-e", new).ok:
+        if old == runner.read_git(top, "rev-parse", "HEAD") and runner.run_git(top, "cat-file", "-e", new).ok:
             # It is not unfinished if git completed it after we were killed and the user then reset the branch.
-            reflog = git.read_output_or_empty(top, "rev-list", "--walk-reflogs", "HEAD", "--").split()
+            reflog = runner.read_git_or_empty(top, "rev-list", "--walk-reflogs", "HEAD", "--").split()
             added = len(reflog) - (int(reflog_length[0]) if reflog_length else 0)
             recent = reflog[:added] if added >= 0 else reflog
             return None if new in recent else (old, new)
@@ -91,23 +91,25 @@ def _move_branch(
     next attempt repairs the folder. `action` is the text for the reflog.
     """
     old, new = commits
-    git_folder = git.read_output(top, "rev-parse", "--absolute-git-dir")
+    git_folder = runner.read_git(top, "rev-parse", "--absolute-git-dir")
     with _lock_journal(git_folder) as journal:
         if not _has_disk_space(top, git_folder, changes):
             raise RefusedError(f"There is not enough free disk space in {top}")
-        reflog_length = git.read_output_or_empty(top, "rev-list", "--count", "--walk-reflogs", "HEAD", "--") or 0
-        head = git.read_output(top, "rev-parse", "HEAD", "--symbolic-full-name", "HEAD")
-        if head.split() != [old, git.to_full_ref_name(branch)]:
+        reflog_length = runner.read_git_or_empty(top, "rev-list", "--count", "--walk-reflogs", "HEAD", "--") or 0
+        head = runner.read_git(top, "rev-parse", "HEAD", "--symbolic-full-name", "HEAD")
+        if head.split() != [old, repos.to_full_ref_name(branch)]:
             raise RefusedError(f"{branch} has just changed. Try again")
         os.ftruncate(journal, 0)
         os.pwrite(journal, f"{old} {new} {reflog_length}\n".encode(), 0)
         os.fsync(journal)
         env = {"GIT_REFLOG_ACTION": action}
         # Git inherits the journal as its stdin, so the lock stays held even if we are killed.
-        result = git.run(top, *args, timeout=git.WRITE_TIMEOUT_S, detached=True, stdin_data=journal, extra_env=env)
+        result = runner.run_git(
+            top, *args, timeout=runner.WRITE_TIMEOUT_S, detached=True, stdin_data=journal, extra_env=env
+        )
         succeeded = result.ok or _has_branch_reached_new_commit(top, old, new)
         try:
-            if not succeeded and git.read_output(top, "rev-parse", "HEAD") == old:
+            if not succeeded and runner.read_git(top, "rev-parse", "HEAD") == old:
                 _revert_written_files(top, old, new)
         except (RefusedError, OSError) as error:
             raise RefusedError(f"Git was interrupted ({result.error}). Try again to repair {top}") from error
@@ -118,13 +120,13 @@ def _move_branch(
 
 def _has_branch_reached_new_commit(top: str, old: str, new: str) -> bool:
     """Return whether git moved the branch although it reported a failure, as it does if a hook fails afterwards."""
-    head = git.read_output_or_empty(top, "rev-parse", "HEAD")
-    return head != old and git.is_known_ancestor(top, new, head)
+    head = runner.read_git_or_empty(top, "rev-parse", "HEAD")
+    return head != old and repos.is_known_ancestor(top, new, head)
 
 
 def undo_interrupted_fast_forward(top: str) -> None:
     """Revert the files that an interrupted fast-forward has written. Raises RefusedError or OSError on failure."""
-    git_folder = git.read_output(top, "rev-parse", "--absolute-git-dir")
+    git_folder = runner.read_git(top, "rev-parse", "--absolute-git-dir")
     with _lock_journal(git_folder) as journal:
         commits = find_interrupted_fast_forward(top, git_folder)
         if commits:
@@ -153,7 +155,7 @@ def _list_added_or_modified_files(changes: Sequence[inspection.ChangedPath]) -> 
 
 def _has_disk_space(top: str, git_folder: str, changes: Sequence[inspection.ChangedPath]) -> bool:
     blobs = "".join(f"{change.id}\n" for change in _list_added_or_modified_files(changes))
-    sizes = git.read_output(top, "cat-file", "--batch-check=%(objectsize)", stdin_data=blobs.encode()).split("\n")
+    sizes = runner.read_git(top, "cat-file", "--batch-check=%(objectsize)", stdin_data=blobs.encode()).split("\n")
     disk = os.statvfs(top)
     needed = _SPARE_BYTES
     with suppress(FileNotFoundError):
@@ -171,17 +173,17 @@ def _revert_written_files(top: str, old: str, new: str) -> None:
     """
     options = hooks.list_options_without_hooks(top)
     changes = inspection.list_changed_paths(top, old, new)
-    if not git.run(top, "diff-index", "--cached", "--quiet", old, "--").ok:
-        git.read_output(top, *options, "read-tree", "-m", "-i", new, old)
+    if not runner.run_git(top, "diff-index", "--cached", "--quiet", old, "--").ok:
+        runner.read_git(top, *options, "read-tree", "-m", "-i", new, old)
     for change in _list_added_or_modified_files(changes):
         if _has_content_written_by_merge(top, change.name, change.id):
             os.unlink(f"{top}/{change.name}")
             with suppress(OSError):
                 os.removedirs(os.path.dirname(f"{top}/{change.name}"))
     names = {change.name for change in changes}
-    missing = [name for name in git.read_nul_separated_output(top, "ls-files", "-z", "--deleted") if name in names]
+    missing = [name for name in runner.read_git_entries(top, "ls-files", "-z", "--deleted") if name in names]
     if missing:
-        git.read_output(top, *options, "checkout-index", "-z", "--stdin", stdin_data=git.join_with_nul(missing))
+        runner.read_git(top, *options, "checkout-index", "-z", "--stdin", stdin_data=runner.join_with_nul(missing))
 
 
 def _has_content_written_by_merge(top: str, name: str, blob: str) -> bool:
@@ -190,12 +192,12 @@ def _has_content_written_by_merge(top: str, name: str, blob: str) -> bool:
     if os.path.realpath(os.path.dirname(path)) != os.path.dirname(path):
         return False
     if os.path.islink(path):
-        return os.readlink(path) == git.read_output_or_empty(top, "cat-file", "blob", blob)
+        return os.readlink(path) == runner.read_git_or_empty(top, "cat-file", "blob", blob)
     if not os.path.isfile(path):
         return False
-    expected = git.run(top, "cat-file", "--filters", f"--path={name}", blob)
+    expected = runner.run_git(top, "cat-file", "--filters", f"--path={name}", blob)
     if not expected.ok:  # the filter may be what stopped the merge
-        expected = git.run(top, "cat-file", "blob", blob)
+        expected = runner.run_git(top, "cat-file", "blob", blob)
     with open(path, "rb") as file:
         actual = file.read(len(expected.out) + 1)
     is_truncated = expected.out.startswith(actual) and len(actual) % _SECTOR == 0

@@ -11,7 +11,7 @@ from collections.abc import Iterable, Mapping, Sequence
 
 from sot_tui.base.disk import Disk
 from sot_tui.base.records import Record
-from sot_tui.git import git, project
+from sot_tui.git import project, runner
 
 PRE_COMMIT = "pre-commit"
 PRE_MERGE_COMMIT = "pre-merge-commit"
@@ -69,7 +69,7 @@ def _find_configured_hooks(checkout: str, config: Mapping[str, str], event: str)
     if not list_configured_hook_names(config):
         return []
     # Git knows their order and which are switched off. An older git lists none, and runs none.
-    names = os.fsdecode(git.run(checkout, "hook", "list", "-z", event).out).split("\0")
+    names = os.fsdecode(runner.run_git(checkout, "hook", "list", "-z", event).out).split("\0")
     commands = (config.get(f"hook.{name}.command") for name in names)
     return [GitHook(event, command=command) for command in commands if command]
 
@@ -82,9 +82,7 @@ def find_hooks(
     modes: dict[str, str] = {}
     if not os.path.isabs(folder) and not os.path.normpath(folder).startswith(".."):
         folder = os.path.normpath(folder)
-        listing = git.read_nul_separated_output(
-            checkout, "--literal-pathspecs", "ls-tree", "-z", commit, "--", f"{folder}/"
-        )
+        listing = runner.read_git_entries(checkout, "--literal-pathspecs", "ls-tree", "-z", commit, "--", f"{folder}/")
         modes = {entry.partition("\t")[2]: entry.split()[0] for entry in listing}
     hooks = []
     for name in names:

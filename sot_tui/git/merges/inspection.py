@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from sot_tui.base.records import Record
-from sot_tui.git import git
+from sot_tui.git import repos, runner
 from sot_tui.git.merges.vetting.private_files import PrivateFile, WrittenFile, find_private_files
 
 ABSENT_MODE = "000000"
@@ -40,7 +40,7 @@ def list_changed_paths(folder: str, old: str, new: str, *options: str) -> list[C
     If `options` turn on rename detection, a renamed file is listed under its new name.
     """
     fields = iter(
-        git.read_nul_separated_output(folder, "diff-tree", "-r", "-z", "--ignore-submodules=none", *options, old, new)
+        runner.read_git_entries(folder, "diff-tree", "-r", "-z", "--ignore-submodules=none", *options, old, new)
     )
     changes = []
     for header in fields:
@@ -76,11 +76,11 @@ def find_merge_result_defects(
 def _find_conflict_markers(folder: str, onto: str, result: str) -> tuple[str, ...]:
     def has_new_markers(change: ChangedPath) -> bool:
         """Return whether a text file gains markers of the length that its `conflict-marker-size` attribute sets."""
-        size = git.read_nul_separated_output(folder, "check-attr", "-z", "conflict-marker-size", "--", change.name)[-1]
+        size = runner.read_git_entries(folder, "check-attr", "-z", "conflict-marker-size", "--", change.name)[-1]
         length = int(size) if size.isdigit() and len(size) < 5 else _MARKER_SIZE
         marker = re.compile(rf"(?m)^(?:<{{{length}}}|>{{{length}}})(?=\s|$)")
         old, new = (
-            "" if mode in {ABSENT_MODE, SUBMODULE_MODE} else git.read_output(folder, "cat-file", "blob", blob)
+            "" if mode in {ABSENT_MODE, SUBMODULE_MODE} else runner.read_git(folder, "cat-file", "blob", blob)
             for mode, blob in ((change.old_mode, change.old_id), (change.mode, change.id))
         )
         return "\0" not in new and len(marker.findall(new)) > len(marker.findall(old))
@@ -91,7 +91,7 @@ def _find_conflict_markers(folder: str, onto: str, result: str) -> tuple[str, ..
 
 def read_submodule_names(folder: str, tree: str) -> dict[str, str]:
     """Return the name of each submodule in a tree's `.gitmodules`, by its path."""
-    listing = git.read_output_or_empty(folder, "config", "-z", f"--blob={tree}:.gitmodules", "--list")
+    listing = runner.read_git_or_empty(folder, "config", "-z", f"--blob={tree}:.gitmodules", "--list")
     entries = re.findall(r"(?:^|\0)submodule\.([^\n\0]+)\.path\n([^\0]+)", listing)
     return {path: name for name, path in entries if ".." not in name.split("/")}
 
@@ -99,8 +99,8 @@ def read_submodule_names(folder: str, tree: str) -> dict[str, str]:
 def find_submodule_clone(checkout: str, path: str, name: str) -> str:
     """Return the git folder of a checkout's clone of a submodule, or "" if it has none."""
     if os.path.lexists(f"{checkout}/{path}/.git"):
-        return git.find_git_folder(f"{checkout}/{path}")
-    stored = f"{git.find_git_folder(checkout)}/modules/{name}"
+        return repos.find_git_folder(f"{checkout}/{path}")
+    stored = f"{repos.find_git_folder(checkout)}/modules/{name}"
     return stored if os.path.isfile(f"{stored}/HEAD") else ""
 
 
@@ -113,7 +113,7 @@ def _is_submodule_commit_reachable(source: str, checkout: str, result: str, chan
         clone = find_submodule_clone(folder, change.name, name)
         if clone:
             places = (f"--git-dir={clone}", f"--work-tree={clone}")  # its own work tree may be gone
-            outside = git.run(folder, *places, "rev-list", "-n1", change.id, "--not", refs, "--")
+            outside = runner.run_git(folder, *places, "rev-list", "-n1", change.id, "--not", refs, "--")
             if outside.ok and not outside.out:
                 return True
     return False

@@ -11,7 +11,7 @@ from contextlib import contextmanager, suppress
 
 from sot_tui.base.errors import SotError, describe_error
 from sot_tui.base.records import Record
-from sot_tui.git import git
+from sot_tui.git import repos, runner
 from sot_tui.git.branches import landed, stacked
 from sot_tui.git.checks.check import NO_TESTS
 from sot_tui.git.merges import hooks, locking, moving, order, plan as plans, steps, uncommitted, wording
@@ -285,7 +285,7 @@ class _Landing:
         first = self._first
         if new == old or not first.upstream.commit:
             return ""
-        ahead = git.read_output_or_empty(first.repo.main.path, "rev-list", "--count", f"{first.upstream.commit}..{new}")
+        ahead = runner.read_git_or_empty(first.repo.main.path, "rev-list", "--count", f"{first.upstream.commit}..{new}")
         return wording.describe_unpushed_commits(first, int(ahead)) if ahead not in {"", "0"} else ""
 
     # -- building ------------------------------------------------------------------------------------------------------
@@ -314,17 +314,17 @@ class _Landing:
         """Return the target's commit or its upstream's, or a newer one of a remote copy that a task is built on."""
         first = self._first
         if first.for_request:  # a commit that the target has gained or lost since the plan must not be published
-            if first.onto != first.upstream.commit and not git.is_known_ancestor(first.checkout, first.onto, old):
+            if first.onto != first.upstream.commit and not repos.is_known_ancestor(first.checkout, first.onto, old):
                 message = f"{first.target} has been rewritten since you looked. Look again"
                 raise MergeStoppedError(MergeFailureReason.TARGET_MOVED, message)
             return first.onto
         upstream = first.upstream.commit
-        is_behind = first.upstream.is_newer and git.is_known_ancestor(first.checkout, old, upstream)
+        is_behind = first.upstream.is_newer and repos.is_known_ancestor(first.checkout, old, upstream)
         onto = upstream if is_behind else old
         starts = {plan.commits.start for plan in self._heads if plan.onto == onto} - {onto}
         if not starts or len(self._tasks) == 1:
             return onto
-        newest = git.read_output(first.checkout, "merge-base", "--independent", *starts).split()
+        newest = runner.read_git(first.checkout, "merge-base", "--independent", *starts).split()
         return onto if len(newest) > 1 else newest[0]
 
     def _is_unchanged(self, position: int) -> bool:
@@ -467,7 +467,7 @@ class _Landing:
         if self._is_rehearsal:
             tip = uncommitted.create_preview_commit(plan.source, plan.uncommitted_files, options.commit_message)
             return steps.replan_with_commit(self._context, plan, tip, replaced)
-        staged = git.read_output_or_empty(plan.source.path, "write-tree") or plan.source.head
+        staged = runner.read_git_or_empty(plan.source.path, "write-tree") or plan.source.head
         tip = steps.commit_uncommitted_files(self._context, self._bench, plan, options)
         self._before_commit[position] = (self._tasks[position], staged)
         plan = steps.replan_with_commit(self._context, plan, tip, replaced)

@@ -9,7 +9,7 @@ import re
 
 from sot_tui.base.task_text import make_subject_from_report
 from sot_tui.base.text import sanitize_line
-from sot_tui.git import git, worktrees
+from sot_tui.git import runner, worktrees
 from sot_tui.git.branches.landed import SQUASH_TRAILER
 from sot_tui.git.merges.plan import REBASE, MergeOptions, MergePlan
 lazy from sot_tui.git.merges.commits import OwnCommit
@@ -43,7 +43,7 @@ def suggest_subject_from_report(plan: MergePlan, report: str) -> str:
 
 def _is_recent_subject(plan: MergePlan, subject: str, commit: str) -> bool:
     log = ("log", "-20", "--first-parent", "--no-show-signature", "--format=%s", commit, "--")
-    return subject in git.read_output(plan.source.path, *log).split("\n")
+    return subject in runner.read_git(plan.source.path, *log).split("\n")
 
 
 def _list_authored_commits(plan: MergePlan) -> list[OwnCommit]:
@@ -122,7 +122,7 @@ def default_squash_message(plan: MergePlan, options: MergeOptions) -> str:
     own = (commit.id for commit in plan.commits.own if commit.id not in dict(plan.commits.snapshots))
     log = ("log", "-z", "--no-show-signature", "--no-merges", "--no-walk=unsorted", "--format=%B%x00%(trailers)")
     commits = "\n".join(own).encode()
-    fields = git.read_output(plan.source.path, *log, "--stdin", stdin_data=commits).split("\0") if commits else []
+    fields = runner.read_git(plan.source.path, *log, "--stdin", stdin_data=commits).split("\0") if commits else []
     bodies: list[str] = []
     trailers: dict[str, None] = {}
     for message, block in zip(fields[::2], fields[1::2], strict=False):
@@ -151,7 +151,7 @@ def _remove_last(text: str, part: str) -> str:
 def add_squash_trailer(plan: MergePlan, message: str) -> str:
     """Append a trailer that names the squashed commit, in the same block as the message's existing trailers."""
     parse = ("interpret-trailers", "--parse", "--no-divider")
-    has_trailers = git.read_output(plan.source.path, *parse, stdin_data=os.fsencode(f"{message}\n"))
+    has_trailers = runner.read_git(plan.source.path, *parse, stdin_data=os.fsencode(f"{message}\n"))
     separator = "\n" if has_trailers else "\n\n"
     return f"{message.rstrip()}{separator}{SQUASH_TRAILER}{plan.source.head}"
 

@@ -13,7 +13,7 @@ from contextlib import suppress
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.errors import SotError
 from sot_tui.base.records import Record
-from sot_tui.git import git, project, worktrees
+from sot_tui.git import project, repos, runner, worktrees
 from sot_tui.git.branches import base_branch, landed, stacked
 from sot_tui.git.merges import (
     dry_run,
@@ -27,6 +27,7 @@ from sot_tui.git.merges import (
 )
 from sot_tui.git.merges.context import MergeContext, MergeFailureReason, MergeStage, MergeStoppedError
 from sot_tui.git.merges.plan import MergeOptions, MergePlan
+from sot_tui.git.worktrees import Repository
 lazy from sot_tui.git.merges.build import BuiltMergeCommit
 
 
@@ -86,7 +87,7 @@ def move_target(context: MergeContext, chain: Sequence[BuiltTask], old: str) -> 
     elif folder:
         fast_forward.fast_forward_checked_out_branch(folder, plan.target, old, new, names, changes)
     else:
-        git.read_output(top, "update-ref", "-m", f"merge {names}", git.to_full_ref_name(plan.target), new, old)
+        runner.read_git(top, "update-ref", "-m", f"merge {names}", repos.to_full_ref_name(plan.target), new, old)
     if folder and (plan.is_in_place or any(task.options.method == plans.SQUASH for task in moved)):
         _run_post_commit_hook(context, plan, folder)
 
@@ -97,7 +98,7 @@ def record_merges(context: MergeContext, chain: Sequence[BuiltTask], old: str) -
     top = plan.source.path
     moved = [task for task in chain if task.changes_target]
     if moved and not plan.is_in_place:
-        repo = git.find_repository(top)
+        repo = repos.find_repository(top)
         idle = [task for task in chain if not task.changes_target and (task.has_own_work or task.is_cleared)]
         landing = [*idle, *moved]  # an undo goes by the last record, which must be the one that made the result
         start = moved[0].plan.commits.start
@@ -107,9 +108,7 @@ def record_merges(context: MergeContext, chain: Sequence[BuiltTask], old: str) -
     stacked.record_landings(top, {commit: task.built.commit for task in chain for commit in task.replaced})
 
 
-def _build_record(
-    context: MergeContext, repo: git.Repository, task: BuiltTask, old: str, new: str
-) -> records.MergeRecord:
+def _build_record(context: MergeContext, repo: Repository, task: BuiltTask, old: str, new: str) -> records.MergeRecord:
     source = task.plan.source
     options = task.options
     origin = ""
@@ -170,7 +169,7 @@ def land_commit(plan: MergePlan, built: BuiltMergeCommit) -> None:
         if inspection.ABSENT_MODE not in {change.mode, change.old_mode}
     ]
     if reformatted:
-        git.read_output(top, "checkout-index", "--force", "-z", "--stdin", stdin_data=git.join_with_nul(reformatted))
+        runner.read_git(top, "checkout-index", "--force", "-z", "--stdin", stdin_data=runner.join_with_nul(reformatted))
 
 
 def _raise_if_files_changed(plan: MergePlan) -> None:

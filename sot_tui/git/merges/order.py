@@ -5,7 +5,7 @@ from collections.abc import Collection, Mapping, Sequence
 
 from sot_tui.base.errors import SotError, describe_error
 from sot_tui.base.records import Record
-from sot_tui.git import git, worktrees
+from sot_tui.git import repos, worktrees
 from sot_tui.git.branches import stacked
 from sot_tui.git.conflicts.changelog import is_changelog
 from sot_tui.git.merges import dry_run, inspection, planning, wording
@@ -179,7 +179,7 @@ class _Trial:
 
     def _has_earlier_tasks(self, plan: MergePlan) -> bool:
         target = self._fast_forwarded_to
-        return bool(target) and git.is_known_ancestor(plan.checkout, target, plan.source.head)
+        return bool(target) and repos.is_known_ancestor(plan.checkout, target, plan.source.head)
 
     def _try_once(self, key: str, plan: MergePlan, options: MergeOptions) -> _TriedMerge:
         version = plan.get_version_to_land(options)
@@ -255,7 +255,7 @@ def list_opponents(
     culprits: list[str] = []
     for key, other in suspects.items() if files else ():
         # A follower has the work of the task below it, and with that its conflict.
-        is_inherited = any(git.is_known_ancestor(plan.checkout, culprit, other) for culprit in culprits)
+        is_inherited = any(repos.is_known_ancestor(plan.checkout, culprit, other) for culprit in culprits)
         if not is_inherited and files.intersection(dry_run.merge_as_git_does(plan.checkout, other, head).conflicts):
             opponents.append(key)
             culprits.append(other)

@@ -4,14 +4,14 @@ import os
 from collections.abc import Mapping
 
 from sot_tui.base.records import Record
-from sot_tui.git import git, project
+from sot_tui.git import project, repos, runner
 from sot_tui.git.checkout import Checkout
 from sot_tui.git.decisions.clearance import Clearance
 from sot_tui.git.earlier_changes import EarlierChanges
-from sot_tui.git.git import Repository
 from sot_tui.git.merges import dry_run, hooks, inspection
 from sot_tui.git.merges.upstream import NO_UPSTREAM, Upstream
 from sot_tui.git.remove_worktree import NO_CONSENT, RemovalConsent
+from sot_tui.git.worktrees import Repository
 lazy from sot_tui.agents.occupant import AgentOrShellInFolder
 lazy from sot_tui.git.conflicts.replay import ReplayFault
 lazy from sot_tui.git.merges.commits import CommitsToMerge
@@ -278,7 +278,7 @@ class MergePlan(Record):
 
 def read_branch_tip(folder: str, branch: str) -> str:
     """Return the commit of a local branch, or "" if there is no such branch."""
-    return git.read_output_or_empty(folder, "show-ref", "--verify", "--hash", f"refs/heads/{branch}")
+    return runner.read_git_or_empty(folder, "show-ref", "--verify", "--hash", f"refs/heads/{branch}")
 
 
 def find_repository(folder: str) -> Repository:
@@ -286,7 +286,7 @@ def find_repository(folder: str) -> Repository:
 
     For a submodule, git reports its git folder as the main worktree.
     """
-    repo = git.find_repository(folder)
+    repo = repos.find_repository(folder)
     if repo.main.bare or os.path.isdir(f"{repo.main.path}/.git"):
         return repo
-    return repo.replace(main=repo.main.replace(path=git.find_main_checkout(repo.main.path)))
+    return repo.replace(main=repo.main.replace(path=repos.find_main_checkout(repo.main.path)))

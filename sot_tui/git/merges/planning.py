@@ -11,7 +11,7 @@ from functools import partial
 from sot_tui.agents.occupant import AgentOrShellInFolder, name_working_agent
 from sot_tui.base import processes
 from sot_tui.base.errors import RefusedError, SotError, describe_error
-from sot_tui.git import checkout, copies, git, project, worktree_journal, worktree_state, worktrees
+from sot_tui.git import checkout, copies, project, repos, runner, worktree_journal, worktree_state, worktrees
 from sot_tui.git.branches import base_branch, stacked
 from sot_tui.git.branches.refs import is_commit_id
 from sot_tui.git.branches.stray_work import list_stray_work
@@ -19,7 +19,6 @@ from sot_tui.git.confinement import marks
 from sot_tui.git.conflicts import replay
 from sot_tui.git.decisions.guard import read_clearance
 from sot_tui.git.earlier_changes import find_earlier_changes
-from sot_tui.git.git import Repository
 from sot_tui.git.left_out_files import LeftOutFiles
 from sot_tui.git.merges import cleanup, dry_run, fast_forward, hooks, inspection, target as targets, uncommitted
 from sot_tui.git.merges.commits import CommitsToMerge, select_commits_to_merge
@@ -29,7 +28,7 @@ from sot_tui.git.merges.vetting import private_files
 from sot_tui.git.pulls.status_text import describe_pull_request_status
 from sot_tui.git.pulls.tracking import PullRequestTracker
 from sot_tui.git.remove_worktree import NO_CONSENT, RemovalConsent
-from sot_tui.git.worktrees import Worktree
+from sot_tui.git.worktrees import Repository, Worktree
 lazy from sot_tui.comm.home import CommHome
 
 PLANNING_THREADS = 4
@@ -149,7 +148,7 @@ def _list_restored_files(plan: MergePlan) -> tuple[str, ...]:
 def _lacks_identity(plan: MergePlan) -> bool:
     if plan.config.get("user.name") and plan.config.get("user.email"):
         return False
-    return not git.run(plan.checkout, "var", "GIT_COMMITTER_IDENT").ok
+    return not runner.run_git(plan.checkout, "var", "GIT_COMMITTER_IDENT").ok
 
 
 def find_replay_fault(plan: MergePlan) -> replay.ReplayFault | None:
@@ -268,7 +267,7 @@ def list_target_branches(plan: MergePlan) -> list[str]:
     """
     # `lstrip=2` removes `refs/heads/` from each name.
     options = ("--sort=-committerdate", f"--count={_MAX_TARGETS}", "--format=%(refname:lstrip=2)")
-    names = git.read_output(plan.source.path, "for-each-ref", *options, "refs/heads").split("\n")
+    names = runner.read_git(plan.source.path, "for-each-ref", *options, "refs/heads").split("\n")
     others = sorted(names, key=lambda name: name.startswith(worktrees.BRANCH_PREFIX))
     # The main checkout's own branch is a target too, if there are files to commit to it.
     can_commit = plan.is_main_checkout and bool(plan.uncommitted_files or plan.unchosen_files)
@@ -450,7 +449,7 @@ def _read_project_settings(
 
 def _read_shortstat(folder: str, old: str, new: str) -> str:
     """Return a diff's size, such as `3 files changed, 61 insertions(+)`. With `-M`, a renamed file counts once."""
-    return git.read_output(folder, "diff-tree", "-r", "-M", "--shortstat", old, new)
+    return runner.read_git(folder, "diff-tree", "-r", "-M", "--shortstat", old, new)
 
 
 def _ignore_obstacle_from_other_merge(
@@ -479,7 +478,7 @@ def _find_owner_of_uncommitted_snapshot(repo: Repository, commits: CommitsToMerg
 
 def _is_snapshot_uncommitted(repo: Repository, branch: str, tip: str, snapshot: str) -> bool:
     """Return whether the files that `snapshot` recorded of a branch are still waiting to be committed there."""
-    has_no_new_commit = git.is_known_ancestor(repo.main.path, tip, snapshot)
+    has_no_new_commit = repos.is_known_ancestor(repo.main.path, tip, snapshot)
     return has_no_new_commit or _has_files_uncommitted(repo, branch, snapshot)
 
 

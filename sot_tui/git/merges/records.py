@@ -16,7 +16,7 @@ from sot_tui.base.json_file import JsonFile, stored_as
 from sot_tui.base.json_values import encode_value
 from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
-from sot_tui.git import git
+from sot_tui.git import repos, runner
 from sot_tui.git.merges import locking
 from sot_tui.git.merges.context import MergeContext
 from sot_tui.git.outcomes.repository_format import require_known_format
@@ -74,13 +74,13 @@ def add_merge_records(home: CommHome, common: str, landing: Sequence[MergeRecord
 
 def is_merge_in_target_branch(folder: str, record: MergeRecord) -> bool:
     """Return whether the target branch contains the merge's result now."""
-    return git.is_known_ancestor(folder, record.new, git.to_full_ref_name(record.target))
+    return repos.is_known_ancestor(folder, record.new, repos.to_full_ref_name(record.target))
 
 
 def list_refs_containing_commit(folder: str, commit: str) -> list[str]:
     """List the branches, remote-tracking branches and tags that have a commit in their history."""
     kinds = ("refs/heads", "refs/remotes", "refs/tags")
-    return git.read_output(folder, "for-each-ref", "--format=%(refname)", f"--contains={commit}", *kinds).split()
+    return runner.read_git(folder, "for-each-ref", "--format=%(refname)", f"--contains={commit}", *kinds).split()
 
 
 def find_record_of_completed_merge(home: CommHome, folder: str, merge_id: str) -> MergeRecord | None:
@@ -89,9 +89,9 @@ def find_record_of_completed_merge(home: CommHome, folder: str, merge_id: str) -
     If that merge was killed, its git process may still be moving the branch, so this waits for it first. `folder` is
     any checkout of the repository. Raises SotError if the answer cannot be determined.
     """
-    common = git.find_common_git_folder(folder)
+    common = repos.find_common_git_folder(folder)
     attempts = [record for record in read_merge_records(home, common) if record.id == merge_id]
-    repo = git.find_repository(folder)
+    repo = repos.find_repository(folder)
     for tree in (repo.main, *repo.linked):
         if any(record.target == tree.branch for record in attempts) and not tree.bare and not tree.missing:
             context = MergeContext(home, list_occupants=tuple, end_row=lambda _: None, on_output=lambda _: None)

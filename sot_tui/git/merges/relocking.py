@@ -5,12 +5,12 @@ import re
 from collections.abc import Iterator
 lazy from tempfile import TemporaryDirectory
 
-from sot_tui.git import git, tree_edits
+from sot_tui.git import runner, tree_edits
 from sot_tui.git.conflicts import mechanical
 from sot_tui.git.merges import inspection, prompts, wording
 from sot_tui.git.merges.context import MergeContext, MergeFailureReason, MergeStoppedError, run_cancellable_command
+from sot_tui.git.runner import GitReader
 from sot_tui.git.shell.commands import prepare_command
-from sot_tui.git.timed_process import GitReader
 lazy from sot_tui.git.merges.plan import MergePlan
 lazy from sot_tui.git.merges.scratch import ScratchWorktree
 
@@ -27,7 +27,7 @@ def regenerate_lock_files(context: MergeContext, scratch: ScratchWorktree, metho
     """Return the scratch worktree's plan, with the new lock files in its result. Raises MergeStoppedError."""
     plan = scratch.plan
     files = {}
-    reader = GitReader(plan.source.path, git.WRITE_TIMEOUT_S)
+    reader = GitReader(plan.source.path, runner.WRITE_TIMEOUT_S)
     scratch.run_git_without_hooks("read-tree", "--reset", "-u", plan.result.tree)
     scratch.add_ignored_files_and_submodules()  # such as an .npmrc
     for lock in plan.result.lock_files:
@@ -44,7 +44,7 @@ def regenerate_lock_files(context: MergeContext, scratch: ScratchWorktree, metho
             with open(path, "rb") as file:
                 result = file.read()
             if not code and keeps_both_sides(base, ours, theirs, os.fsdecode(result)):
-                blob = git.read_output(plan.source.path, "hash-object", "-w", "--stdin", stdin_data=result)
+                blob = runner.read_git(plan.source.path, "hash-object", "-w", "--stdin", stdin_data=result)
                 files[lock.path] = mechanical.PLAIN_FILE + blob
                 break
         else:
@@ -85,7 +85,7 @@ def _list_drafts(base: str, ours: str, theirs: str) -> Iterator[str]:
                 file.write(os.fsencode(text))
         for style in ("--diff3", "--no-diff3", "--union"):  # npm, pnpm and Yarn read conflict markers
             args = ("-c", "merge.conflictStyle=merge", "merge-file", "-p", style, "ours", "base", "theirs")
-            yield os.fsdecode(git.run(folder, *args).out)
+            yield os.fsdecode(runner.run_git(folder, *args).out)
 
 
 def merge_package_tables(base: str, ours: str, theirs: str) -> str:

@@ -17,12 +17,11 @@ from sot_tui.agents import catalog
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError
-from sot_tui.git import git, ignored_files, project, side_folders
+from sot_tui.git import ignored_files, project, repos, runner, side_folders
 from sot_tui.git.confinement.commands import CommandRights, Confinement
-from sot_tui.git.git_commands.building import ask_for_git_folder, build_git_command
-from sot_tui.git.git_commands.failures import describe_failure
 from sot_tui.git.merges import hooks, inspection
 from sot_tui.git.merges.context import CommandExitAndOutput, MergeContext, run_cancellable_command
+from sot_tui.git.runner import ask_for_git_folder, build_git_command, describe_failure
 from sot_tui.git.side_folders import delete_path
 from sot_tui.git.working_copy import disposable
 from sot_tui.git.working_copy.environment import describe_working_copy
@@ -91,7 +90,7 @@ class ScratchWorktree:
         The scratch worktree is created or repaired first if needed.
         """
         try:
-            previous = git.read_output_or_empty(self.path, *self._build_git_location_options(), "rev-parse", "HEAD")
+            previous = runner.read_git_or_empty(self.path, *self._build_git_location_options(), "rev-parse", "HEAD")
             patterns = read_patterns(self._git_folder)
             if patterns and not self._sparse_patterns:
                 self.recreate()
@@ -148,7 +147,9 @@ class ScratchWorktree:
             self._empty_submodule_folders()
         if (
             is_outdated
-            or not git.run(self.path, *self._build_git_location_options(), "diff-index", "--quiet", "HEAD", "--").ok
+            or not runner.run_git(
+                self.path, *self._build_git_location_options(), "diff-index", "--quiet", "HEAD", "--"
+            ).ok
         ):
             self.run_git_without_hooks("reset", "--quiet", "--hard")
         if not keep_untracked:
@@ -209,7 +210,7 @@ class ScratchWorktree:
         Use it only for commands that read something or set a ref.
         """
         options = (*self._build_git_location_options(), "-c", f"core.hooksPath={self._git_folder}/no-hooks")
-        return git.read_output(self.path, *options, *args, stdin_data=stdin_data)
+        return runner.read_git(self.path, *options, *args, stdin_data=stdin_data)
 
     def write_message_file(self, message: str) -> str:
         """Store a commit message outside the work tree, and return the file's path."""
@@ -254,7 +255,7 @@ class ScratchWorktree:
             for checkout in (self.plan.checkout, self.plan.source.path):
                 clone = inspection.find_submodule_clone(checkout, path, name)
                 places = (f"--git-dir={clone}", f"--work-tree={clone}")
-                if clone and git.run(checkout, *places, "cat-file", "-e", commit).ok:
+                if clone and runner.run_git(checkout, *places, "cat-file", "-e", commit).ok:
                     delete_path(f"{self.path}/{path}")
                     delete_path(f"{self._git_folder}/modules/{name}")
                     settings = ["protocol.file.allow=always", f"submodule.{name}.url={clone}"]
@@ -271,10 +272,10 @@ class ScratchWorktree:
         """Copy the git objects that the scratch repository created for `commit` into the user's repository."""
         wanted = f"{commit}\n^{self.plan.commits.start}\n^{self.plan.source.head}\n".encode()
         args = (*self._build_git_location_options(), "pack-objects", "--revs", "--local", "--stdout", "--quiet")
-        pack = git.run(self.path, *args, stdin_data=wanted, timeout=git.WRITE_TIMEOUT_S)
+        pack = runner.run_git(self.path, *args, stdin_data=wanted, timeout=runner.WRITE_TIMEOUT_S)
         if not pack.ok:
             raise RefusedError(pack.error)
-        git.read_output(self.plan.source.path, "unpack-objects", "-q", stdin_data=pack.out)
+        runner.read_git(self.plan.source.path, "unpack-objects", "-q", stdin_data=pack.out)
 
     def _build_git_location_options(self) -> tuple[str, str]:
         """Return the `--git-dir` and `--work-tree` options, so that git never falls back to a user's repository."""
@@ -335,7 +336,7 @@ class ScratchWorktree:
 
     def _format_packed_refs(self) -> str:
         plan = self.plan
-        listing = git.read_output(plan.source.path, "for-each-ref", "--format=%(objectname) %(refname)", *_COPIED_REFS)
+        listing = runner.read_git(plan.source.path, "for-each-ref", "--format=%(objectname) %(refname)", *_COPIED_REFS)
         refs = {line.partition(" ")[2]: line.partition(" ")[0] for line in listing.split("\n") if line}
         for branch, commit in ((plan.target, plan.commits.start), (plan.source.branch, plan.source.head)):
             refs.pop(f"refs/tags/{branch}", None)  # git would merge the tag in place of the branch
@@ -385,7 +386,7 @@ class ScratchWorktree:
 
 
 def _list_config_files(folder: str) -> list[str]:
-    origins = git.read_nul_separated_output(folder, "config", "-z", "--list", "--show-origin", "--name-only")[::2]
+    origins = runner.read_git_entries(folder, "config", "-z", "--list", "--show-origin", "--name-only")[::2]
     files = (origin.removeprefix("file:") for origin in dict.fromkeys(origins) if origin.startswith("file:"))
     return [os.path.realpath(os.path.join(folder, path)) for path in files]
 
@@ -420,7 +421,7 @@ def build_patterns(plan: MergePlan, others: Sequence[MergePlan]) -> str:
     Returns "" for a full checkout. That is used if the user's checkout is full, or if an agent's is and the clone has
     every file.
     """
-    own = read_patterns(git.find_git_folder(plan.checkout)) if plan.is_enabled("core.sparsecheckout") else ""
+    own = read_patterns(repos.find_git_folder(plan.checkout)) if plan.is_enabled("core.sparsecheckout") else ""
     if not own:
         return ""
     is_partial = any(key.endswith((".promisor", ".partialclone")) for key in plan.config)

@@ -7,7 +7,7 @@ from collections.abc import Collection
 
 from sot_tui.agents.occupant import name_working_agent
 from sot_tui.base.errors import SotError, describe_error
-from sot_tui.git import git, project, remove_worktree
+from sot_tui.git import project, remove_worktree, repos, runner
 from sot_tui.git.branches.operations import read_operation
 from sot_tui.git.decisions import guard
 from sot_tui.git.merges import (
@@ -108,7 +108,7 @@ def build_branch_changed_error(branch: str) -> MergeStoppedError:
 
 
 def raise_if_source_changed(plan: MergePlan) -> None:
-    head = git.read_output_or_empty(plan.source.path, "rev-parse", "HEAD", "--symbolic-full-name", "HEAD")
+    head = runner.read_git_or_empty(plan.source.path, "rev-parse", "HEAD", "--symbolic-full-name", "HEAD")
     if head.split() != [plan.source.head, f"refs/heads/{plan.source.branch}"]:
         raise build_branch_changed_error(plan.source.branch)
 
@@ -162,7 +162,7 @@ def clears_unchanged_task(plan: MergePlan, options: MergeOptions) -> bool:
     if not wording.will_remove_worktree(plan, options):
         return False
     saved = f"{remove_worktree.SQUASHED_REFS}/{source.branch}/{source.head}"
-    return not git.run(source.path, "show-ref", "--verify", "--quiet", saved).ok
+    return not runner.run_git(source.path, "show-ref", "--verify", "--quiet", saved).ok
 
 
 def clean_up_after_merge(context: MergeContext, plan: MergePlan, options: MergeOptions, commit: str) -> str:
@@ -171,7 +171,7 @@ def clean_up_after_merge(context: MergeContext, plan: MergePlan, options: MergeO
     try:
         has_commits = bool(plan.commit_subjects or plan.commits.earlier_tips)
         # After a squash or a rebase, only the branch has its original commits.
-        if has_commits and not git.is_known_ancestor(source.path, source.head, commit):
+        if has_commits and not repos.is_known_ancestor(source.path, source.head, commit):
             remove_worktree.save_commit_as_backup_ref(
                 source.path, remove_worktree.SQUASHED_REFS, source.branch, source.head
             )

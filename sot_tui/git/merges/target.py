@@ -4,15 +4,14 @@ import os
 from collections.abc import Collection, Sequence
 
 from sot_tui.base.records import Record
-from sot_tui.git import git, worktrees
+from sot_tui.git import repos, runner, worktrees
 from sot_tui.git.branches.base_branch import find_branch_under_operation
 from sot_tui.git.branches.operations import read_operation
-from sot_tui.git.git import Repository
 from sot_tui.git.merges import fast_forward
 from sot_tui.git.merges.inspection import ABSENT_MODE, SUBMODULE_MODE, ChangedPath
 from sot_tui.git.untrusted import checkout_guard
 from sot_tui.git.untrusted.values import Remedy
-from sot_tui.git.worktrees import Worktree
+from sot_tui.git.worktrees import Repository, Worktree
 lazy from sot_tui.agents.occupant import AgentOrShellInFolder
 
 _MAX_PATHSPECS = 100
@@ -35,7 +34,9 @@ def list_agents_and_shells_in_checkout(
     top: str, all_occupants: Sequence[AgentOrShellInFolder]
 ) -> list[AgentOrShellInFolder]:
     """Return the agents and shells that are working in a checkout, excluding those in a nested checkout."""
-    return [occupant for occupant in all_occupants if git.find_checkout_root(occupant.folder) == os.path.realpath(top)]
+    return [
+        occupant for occupant in all_occupants if repos.find_checkout_root(occupant.folder) == os.path.realpath(top)
+    ]
 
 
 def find_checkouts_of_branch(repo: Repository, branch: str) -> list[Worktree]:
@@ -43,7 +44,7 @@ def find_checkouts_of_branch(repo: Repository, branch: str) -> list[Worktree]:
     return [
         tree
         for tree in (repo.main, *repo.linked)
-        if not tree.bare and (tree.branch or find_branch_under_operation(git.find_git_folder(tree.path))) == branch
+        if not tree.bare and (tree.branch or find_branch_under_operation(repos.find_git_folder(tree.path))) == branch
     ]
 
 
@@ -77,7 +78,7 @@ def inspect_target_checkout(
     if trees[0].missing or not os.path.isdir(top):
         return TargetCheckout("", f"{prefix}, which is gone. Bring it back, or run git worktree prune")
     present = list_agents_and_shells_in_checkout(top, all_occupants)
-    git_folder = git.find_git_folder(top)
+    git_folder = repos.find_git_folder(top)
     working = [item.name for item in present if item.in_turn]
     if working:
         return TargetCheckout(top, f"{prefix}, where {working[0]} is working. Try again when its turn has ended")
@@ -105,9 +106,7 @@ def _describe_files_in_the_way(top: str, changes: Sequence[ChangedPath]) -> str:
     occupied = _list_paths_blocking_new_files(top, changes)
     for start in range(0, len(occupied), _MAX_PATHSPECS):
         paths = occupied[start : start + _MAX_PATHSPECS]
-        untracked = git.read_nul_separated_output(
-            top, "--literal-pathspecs", "ls-files", "--others", "-z", "--", *paths
-        )
+        untracked = runner.read_git_entries(top, "--literal-pathspecs", "ls-files", "--others", "-z", "--", *paths)
         if untracked:
             return f"where git would overwrite {untracked[0]}. Move it away first"
     return ""
@@ -118,7 +117,7 @@ def _list_edited_files(top: str, names: Collection[str]) -> list[str]:
         return []
     options = ("--porcelain=v1", "-z", "--no-renames", "--untracked-files=no", "--ignore-submodules=all")
     paths = names if len(names) <= _MAX_PATHSPECS else ()
-    status = git.read_nul_separated_output(top, "--literal-pathspecs", "status", *options, "--", *paths)
+    status = runner.read_git_entries(top, "--literal-pathspecs", "status", *options, "--", *paths)
     return [entry[3:] for entry in status if entry[3:] in names]
 
 

@@ -12,10 +12,9 @@ from sot_tui.base import paths
 from sot_tui.base.clock import format_time, parse_timestamp
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.records import Record
-from sot_tui.git import copies, git, new_worktree, remove_worktree, worktrees
+from sot_tui.git import copies, new_worktree, remove_worktree, repos, runner, worktrees
 from sot_tui.git.branches import base_branch
 from sot_tui.git.branches.refs import find_present_name, is_ancestor
-from sot_tui.git.git import Repository
 from sot_tui.git.merges import fast_forward, hooks, inspection, locking, plan as plans, records, target as targets
 from sot_tui.git.merges.context import MergeContext, MergeFailureReason, MergeResult
 from sot_tui.git.merges.pending.expectation import RESUME_HINT
@@ -23,7 +22,8 @@ from sot_tui.git.merges.records import log_merge_event
 from sot_tui.git.merges.wording import describe_updated_folder
 from sot_tui.git.outcomes import recording
 from sot_tui.git.outcomes.task_records import read_task_records
-from sot_tui.git.timed_process import GitReader
+from sot_tui.git.runner import GitReader
+from sot_tui.git.worktrees import Repository
 lazy from sot_tui.agents.occupant import AgentOrShellInFolder
 lazy from sot_tui.comm.home import CommHome
 
@@ -68,7 +68,7 @@ def plan_undo(
     try:
         repo = plans.find_repository(folder)
         top = repo.main.path
-        common = git.find_common_git_folder(folder)
+        common = repos.find_common_git_folder(folder)
         merges = _follow_renamed_targets(top, records.read_merge_records(home, common))
         merges = [merge.replace(origin="") if _is_originals(merge.folder, common) else merge for merge in merges]
         record = next((item for item in reversed(merges) if records.is_merge_in_target_branch(top, item)), None)
@@ -127,7 +127,7 @@ def _find_reason_merge_cannot_be_undone(plan: UndoPlan) -> str:
     # `-m 1` suits plain commits too. The landing's own commits are those on the target's first-parent line.
     commits = f"{(record.start or record.old)[:12]}..{record.new[:12]}"
     advice = f"To take it back with new commits, run on {record.target}: git revert -m 1 --first-parent {commits}"
-    unaffected = {git.to_full_ref_name(record.target), *record.earlier_refs.split()}
+    unaffected = {repos.to_full_ref_name(record.target), *record.earlier_refs.split()}
     refs = [ref for ref in records.list_refs_containing_commit(top, record.new) if ref not in unaffected]
     if record.new == record.tip:  # the agent's own branch may have been pushed since
         refs = [ref for ref in refs if ref.split("/", 3)[3:] != [record.branch] or not ref.startswith("refs/remotes/")]
@@ -213,12 +213,19 @@ def _restore_state_before_merge(plan: UndoPlan) -> MergeResult:
     remove_worktree.save_commit_as_backup_ref(top, UNDONE_REFS, record.target, record.new, options)
     for item in plan.removed:
         # The empty old value makes git refuse if the branch exists by now.
-        git.read_output(top, "update-ref", "-m", "undo merge", git.to_full_ref_name(item.branch), item.tip, "")
+        runner.read_git(top, "update-ref", "-m", "undo merge", repos.to_full_ref_name(item.branch), item.tip, "")
     if plan.target_folder:
         fast_forward.rewind_branch(plan.target_folder, record.target, record.new, record.old, git_options=options)
     else:
-        git.read_output(
-            top, *options, "update-ref", "-m", "undo merge", git.to_full_ref_name(record.target), record.old, record.new
+        runner.read_git(
+            top,
+            *options,
+            "update-ref",
+            "-m",
+            "undo merge",
+            repos.to_full_ref_name(record.target),
+            record.old,
+            record.new,
         )
     message = f"Undid the {record.method} of {plan.subject}: {record.target} is at {record.old[:12]} again"
     notes = [] if record.machine else _restore_tasks(plan)
@@ -233,9 +240,9 @@ def _restore_tasks(plan: UndoPlan) -> list[str]:
     notes = dict[str, None]()
     for item in plan.landing:
         try:
-            if git.is_known_ancestor(top, item.tip, git.to_full_ref_name(item.branch)):
+            if repos.is_known_ancestor(top, item.tip, repos.to_full_ref_name(item.branch)):
                 # The branch has these commits, and this ref would say that they are merged.
-                git.read_output(top, "update-ref", "-d", f"{remove_worktree.SQUASHED_REFS}/{item.branch}/{item.tip}")
+                runner.read_git(top, "update-ref", "-d", f"{remove_worktree.SQUASHED_REFS}/{item.branch}/{item.tip}")
             else:
                 notes[f"The undone work is in {UNDONE_REFS}/{record.target}/{record.new}"] = None
             if item in folders:

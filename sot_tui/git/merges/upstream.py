@@ -3,10 +3,10 @@
 import threading
 
 from sot_tui.base.records import Record
-from sot_tui.git import git
+from sot_tui.git import repos, runner
 from sot_tui.git.branches import refs, start_point
 from sot_tui.git.pulls import push, remotes
-from sot_tui.git.timed_process import GitReader
+from sot_tui.git.runner import GitReader
 
 
 class Upstream(Record):
@@ -51,7 +51,7 @@ class UpstreamFetcher:
 
     def fetch(self, folder: str, branch: str, *, for_request: bool) -> Upstream:
         """Return a local branch's upstream; `for_request`, the one that pull requests go to. Raises SotError."""
-        key = (git.find_common_git_folder(folder), branch, for_request)
+        key = (repos.find_common_git_folder(folder), branch, for_request)
         with self._lock:
             if key not in self._fetched:
                 # In a fork, the branch may track the fork, although its pull requests go to the project.
@@ -64,12 +64,12 @@ def _fetch_upstream(folder: str, branch: str, preferred_remote: str) -> Upstream
     local = refs.read_branch_refs(GitReader(folder), branch)
     preferred = [ref for ref in local.remotes if ref.startswith(f"{refs.REMOTES}{preferred_remote}/")]
     ref = next(iter(preferred or local.remotes), "")
-    remote = start_point.find_remote(git.read_output(folder, "remote").split(), ref) if ref else ""
+    remote = start_point.find_remote(runner.read_git(folder, "remote").split(), ref) if ref else ""
     if not (local.commit and remote):
         return NO_UPSTREAM
     error = fetch_or_explain(folder, remote, ref)
-    commit = git.read_output(folder, "rev-parse", "--verify", f"{ref}^{{commit}}")
-    counts = git.read_output(folder, "rev-list", "--left-right", "--count", f"{local.commit}...{commit}", "--")
+    commit = runner.read_git(folder, "rev-parse", "--verify", f"{ref}^{{commit}}")
+    counts = runner.read_git(folder, "rev-list", "--left-right", "--count", f"{local.commit}...{commit}", "--")
     ahead, behind = map(int, counts.split())
     return Upstream(ref, remote, commit, ahead, behind, error)
 

@@ -5,7 +5,7 @@ from contextlib import contextmanager
 from typing import Self
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.git import git
+from sot_tui.git import runner
 from sot_tui.git.checks.check import NO_TESTS, PassEvidence
 from sot_tui.git.merges import dry_run, hooks, inspection, locking, passed_trees, prompts, relocking, uncommitted
 from sot_tui.git.merges.build import (
@@ -241,7 +241,7 @@ def _judge_finished_commits(bench: Workbench, plan: MergePlan, change: WholeChan
         )
     if hooks.PRE_COMMIT not in change.hook_names:
         return
-    commits = git.read_output(plan.source.path, "rev-list", f"{change.old}..{change.new}").split()
+    commits = runner.read_git(plan.source.path, "rev-list", f"{change.old}..{change.new}").split()
     unpublished = [commit for commit in commits if commit not in change.judged_messages]
     if refused := bench.find_refused_commit(plan, unpublished, change.old, change.new):
         message = f"The pre-commit hook refuses the earlier commit {refused[:10]}, which only a squash leaves out"
@@ -256,7 +256,7 @@ def try_branch_before_push(context: MergeContext, plan: MergePlan, change: Whole
     with locking.lock_repository(context, plan.common), Workbench(context) as bench:
         _judge_finished_commits(bench, plan, change)
         if runs_check and plan.settings.check:
-            tree = git.read_output(plan.source.path, "rev-parse", f"{commit}^{{tree}}")
+            tree = runner.read_git(plan.source.path, "rev-parse", f"{commit}^{{tree}}")
             evidence = bench.check(on_branch, commit, tree, (plan.target, plan.commits.fork))
             if evidence.has_no_tests:
                 context.on_output(f"\n{NO_TESTS}\n".encode())
@@ -269,7 +269,7 @@ def check_predicted_result(context: MergeContext, plan: MergePlan) -> PassEviden
     commit = plan.source.head
     base = plan.commits.start
     tree = plan.result.tree
-    if git.read_output(plan.source.path, "rev-parse", f"{commit}^{{tree}}") != tree:
+    if runner.read_git(plan.source.path, "rev-parse", f"{commit}^{{tree}}") != tree:
         commit = dry_run.commit_tree(plan.source.path, tree, base, commit)
     with Workbench(context) as bench:
         return bench.check(plan, commit, tree, (plan.target, base))

@@ -6,7 +6,7 @@ from functools import cached_property
 from sot_tui.base.errors import UnreadableError
 from sot_tui.git import tree_edits, worktrees
 from sot_tui.git.branches import base_branch, landed, refs
-from sot_tui.git.timed_process import GitReader
+from sot_tui.git.runner import GitReader
 lazy from sot_tui.git.outcomes.task_records import TaskRecord
 
 

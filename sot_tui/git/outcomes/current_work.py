@@ -5,10 +5,10 @@ import re
 from collections.abc import Sequence
 
 from sot_tui.base.records import Record
-from sot_tui.git import git, tree_edits
+from sot_tui.git import runner, tree_edits
 from sot_tui.git.branches import landed, stacked
 from sot_tui.git.merges import uncommitted
-from sot_tui.git.timed_process import GitReader
+from sot_tui.git.runner import GitReader
 lazy from sot_tui.git.checkout import Checkout
 lazy from sot_tui.git.outcomes.task_records import TaskRecord
 
@@ -43,7 +43,7 @@ def read_current_work(
     commit = checked_commit if names and not is_ours else checkout.head
     if commit is None:
         return CurrentWork(None, None, is_unmerged=True, files=files)
-    tree = git.read_output(top, "rev-parse", f"{commit}^{{tree}}")
+    tree = runner.read_git(top, "rev-parse", f"{commit}^{{tree}}")
     if is_ours:
         head_tree = tree
         tree = uncommitted.write_tree(top, names) if names else tree
@@ -79,7 +79,7 @@ def list_committed_files(folder: str, commits: Sequence[str]) -> dict[str, float
     if not commits:
         return {}
     options = ("--no-walk", "--no-merges", "--no-renames", "--no-show-signature", "--name-only", "-z", "--format=/%ct")
-    log = git.read_output(folder, "log", *options, *commits, "--")
+    log = runner.read_git(folder, "log", *options, *commits, "--")
     return {path: float(at) for at, paths in _LOGGED_COMMIT.findall(log) for path in paths.split("\0")[:-1]}
 
 

@@ -15,7 +15,7 @@ from sot_tui.git.outcomes import recording
 from sot_tui.git.outcomes.arrival import WorkArrival
 from sot_tui.git.outcomes.folder_ids import read_folder_id
 from sot_tui.git.outcomes.task_records import Outcome, TaskRecord, TaskRecords, edit_task_records, read_task_records
-from sot_tui.git.timed_process import GitReader
+from sot_tui.git.runner import GitReader
 
 _judged_resets: set[tuple[str, Reset]] = set()
 """Each reset whose effect this process has recorded, with its repository."""

@@ -9,14 +9,15 @@ import shlex
 from contextlib import suppress
 
 from sot_tui.base.errors import RefusedError, SotError
-from sot_tui.git import git, new_worktree, side_folders, tree_edits, worktrees
+from sot_tui.git import new_worktree, repos, runner, side_folders, tree_edits, worktrees
 from sot_tui.git.branches import base_branch, refs
 from sot_tui.git.outcomes import judging, recording, turn_refs, unrecorded
 from sot_tui.git.outcomes.arrival import WorkArrival, get_origin
 from sot_tui.git.outcomes.folder_ids import read_folder_id, write_folder_id
 from sot_tui.git.outcomes.known_repositories import find_records_of_folder
 from sot_tui.git.outcomes.task_records import Outcome, TaskRecord, TaskRecords, edit_task_records, read_task_records
-from sot_tui.git.timed_process import GitReader
+from sot_tui.git.runner import GitReader
+from sot_tui.git.worktrees import Repository
 
 
 def is_lost(records: TaskRecords, record: TaskRecord) -> bool:
@@ -41,7 +42,7 @@ def find_lost_task(common: str, name: str, base: str = "") -> TaskRecord | None:
         record = judging.judge_task(records, record)
         if is_lost(records, record):
             return record
-    repo = git.find_repository(common)
+    repo = repos.find_repository(common)
     for top in unrecorded.list_missing_folders(repo):
         if worktrees.worktree_name_from_path(top, repo.project_path) == name:
             record = unrecorded.build_record(read_task_records(common), top, base)
@@ -66,7 +67,7 @@ def restore_folder(common: str, record: TaskRecord, known_folder: str | None = N
 
     `known_folder` is where its agent works. Without one, the record is believed only about a usual place.
     """
-    repo = git.find_repository(common)
+    repo = repos.find_repository(common)
     record = unrecorded.adopt_record(common, record)
     with edit_task_records(common) as editor:  # so that no half-restored folder is taken for its work
         path = _choose_path(repo, editor.records.get_folder(record), record.name, known_folder)
@@ -94,7 +95,7 @@ def restore_folder_of_agent(folder: str) -> str:
     return "; ".join(("Its folder is back", *restore_folder(common, record, folder).errors))
 
 
-def _choose_path(repo: git.Repository, recorded: str, name: str, known_folder: str | None) -> str:
+def _choose_path(repo: Repository, recorded: str, name: str, known_folder: str | None) -> str:
     if known_folder and f"{os.path.realpath(known_folder)}/".startswith(f"{recorded}/"):
         return recorded
     if not worktrees.is_valid_worktree_name(name):
@@ -123,12 +124,12 @@ def _add_empty_worktree(common: str, record: TaskRecord, path: str) -> str:
     branch = record.branch or worktrees.branch_name_for_worktree(record.name)
     if not refs.read_branch_refs(GitReader(common), branch).commit:
         start = record.head or WorkArrival(common, record).target_commit
-        git.read_output(common, "branch", "--no-track", "--", branch, start)
-    git.read_output(common, "worktree", "add", "--quiet", "--no-checkout", "--", path, branch)
-    git_folder = git.find_git_folder(path)
+        runner.read_git(common, "branch", "--no-track", "--", branch, start)
+    runner.read_git(common, "worktree", "add", "--quiet", "--no-checkout", "--", path, branch)
+    git_folder = repos.find_git_folder(path)
     if record.worktree:
         write_folder_id(git_folder, record.worktree)
-    git.read_output(path, "read-tree", "HEAD")
+    runner.read_git(path, "read-tree", "HEAD")
     os.unlink(f"{path}/.git")
     os.rmdir(path)
     return git_folder
@@ -136,11 +137,11 @@ def _add_empty_worktree(common: str, record: TaskRecord, path: str) -> str:
 
 def _write_files(common: str, record: TaskRecord, git_folder: str, path: str) -> list[str]:
     """Fill the folder, which appears only once it is complete. Its index stays as it is. Return any warning."""
-    head = git.read_output(common, f"--git-dir={git_folder}", "rev-parse", "HEAD")
+    head = runner.read_git(common, f"--git-dir={git_folder}", "rev-parse", "HEAD")
     tree = find_latest_files(common, record, head)
     warnings = []
     if not record.commit:
-        tree = git.read_output_or_empty(common, f"--git-dir={git_folder}", "write-tree") or tree  # what was staged
+        tree = runner.read_git_or_empty(common, f"--git-dir={git_folder}", "write-tree") or tree  # what was staged
         base = f"; its base is {record.target}" if record.target else ""
         warnings.append(f"only its branch was kept, so files that were never added to git are not back{base}")
     if tree is None:
@@ -155,14 +156,16 @@ def _write_files(common: str, record: TaskRecord, git_folder: str, path: str) ->
         with open(f"{staging}/.git", "wb") as link:
             link.write(os.fsencode(f"gitdir: {git_folder}\n"))
         arguments = ("read-tree", "--reset", "-u", "--no-recurse-submodules", tree or head)
-        result = git.run(staging, *arguments, timeout=git.WRITE_TIMEOUT_S, extra_env={"GIT_INDEX_FILE": index})
+        result = runner.run_git(
+            staging, *arguments, timeout=runner.WRITE_TIMEOUT_S, extra_env={"GIT_INDEX_FILE": index}
+        )
         if not result.ok:
             raise RefusedError(result.error)
         os.rename(staging, path)
     finally:
         side_folders.delete_path(index)
         side_folders.delete_path(staging)
-    git.run(path, "update-index", "-q", "--refresh", timeout=git.WRITE_TIMEOUT_S)
+    runner.run_git(path, "update-index", "-q", "--refresh", timeout=runner.WRITE_TIMEOUT_S)
     return warnings
 
 

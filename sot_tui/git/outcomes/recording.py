@@ -12,7 +12,7 @@ from contextlib import contextmanager, suppress
 from sot_tui.base.errors import SotError
 from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
-from sot_tui.git import checkout as checkouts, git, worktrees
+from sot_tui.git import checkout as checkouts, repos, runner, worktrees
 from sot_tui.git.branches import base_branch
 from sot_tui.git.checkout import Checkout
 from sot_tui.git.merges import uncommitted
@@ -176,7 +176,7 @@ class _WorktreeRecord:
             record = record.replace(changed_at=changed_at)
         if record.tree and work.tree and work.tree != record.tree:
             with suppress(SotError):  # in a worktree that is not ours, git may have pruned the earlier tree
-                changed = git.list_changed_files(self._checkout.top, record.tree, work.tree)
+                changed = repos.list_changed_files(self._checkout.top, record.tree, work.tree)
         record = _with_files(record, work.files, dict.fromkeys(changed, changed_at))
         record = record.replace(head=self._checkout.head, commit=work.commit, tree=work.tree)
         self._editor.save(self._with_decision(record))
@@ -200,7 +200,7 @@ def _with_files(record: TaskRecord, files: Mapping[str, float], changed_again: M
 @contextmanager
 def _open_worktree(folder: str, label: TaskLabel) -> Iterator[tuple[RecordEditor, _WorktreeRecord]]:
     # The worktree is read under the lock, so that what was read before a landing cannot be written after it.
-    with edit_task_records(git.find_common_git_folder(folder)) as editor:
+    with edit_task_records(repos.find_common_git_folder(folder)) as editor:
         yield editor, _WorktreeRecord(editor, checkouts.find_checkout(folder), label)
 
 
@@ -242,7 +242,7 @@ def record_landing(folder: str, landing: Landing) -> None:
             record = worktree.start_record()
         if record.outcome in _FINAL:
             return
-        head, tree = git.read_output(folder, "rev-parse", "HEAD", "HEAD^{tree}").split()
+        head, tree = runner.read_git(folder, "rev-parse", "HEAD", "HEAD^{tree}").split()
         record = _with_files(worktree.describe(record), list_committed_files(folder, landing.commits), {}).replace(
             outcome=Outcome.LANDED if landing.has_work else Outcome.NO_CHANGE,
             changed_at=time.time(),
@@ -317,7 +317,7 @@ def record_return(common: str, folder: str) -> None:
     """Let a discarded task's record go on in the worktree that was restored from its work."""
     record = read_task_records(common).find_in_folder(folder)
     if record and record.worktree:
-        write_folder_id(git.find_git_folder(folder), record.worktree)
+        write_folder_id(repos.find_git_folder(folder), record.worktree)
     record_work(folder, is_known_whole=True)
 
 
@@ -329,7 +329,7 @@ def record_undo(common: str, folder: str, *, is_recreated: bool) -> None:
         if record is None:
             return
         if is_recreated and record.worktree:
-            write_folder_id(git.find_git_folder(folder), record.worktree)
+            write_folder_id(repos.find_git_folder(folder), record.worktree)
         later = [other for other in in_folder[in_folder.index(record) + 1 :] if other.worktree == record.worktree]
         commit = record.commit if record.outcome is Outcome.LANDED else None
         record = record.replace(outcome=Outcome.OPEN, changed_at=time.time(), result=None, is_own_landing=False)

@@ -3,7 +3,7 @@
 Git pushes and fetches none of them, unless it is told to mirror all refs. The functions raise RefusedError.
 """
 
-from sot_tui.git import git, worktrees
+from sot_tui.git import runner, worktrees
 from sot_tui.git.merges import hooks
 lazy from sot_tui.git.outcomes.task_records import TaskRecord
 
@@ -18,7 +18,7 @@ def get_prefix(record: TaskRecord) -> str:
 
 
 def _read_refs(common: str, record: TaskRecord) -> dict[str, str]:
-    listing = git.read_output(common, "for-each-ref", "--format=%(refname) %(objectname)", get_prefix(record))
+    listing = runner.read_git(common, "for-each-ref", "--format=%(refname) %(objectname)", get_prefix(record))
     return dict(line.split() for line in listing.splitlines())
 
 
@@ -41,4 +41,4 @@ def release_commits(common: str, record: TaskRecord) -> None:
 
 def _update_refs(common: str, *args: str, stdin_data: bytes = b"") -> None:
     """No hook runs: this happens unasked, and the checked-out hooks may have come from a server."""
-    git.read_output(common, *hooks.list_options_without_hooks(common), "update-ref", *args, stdin_data=stdin_data)
+    runner.read_git(common, *hooks.list_options_without_hooks(common), "update-ref", *args, stdin_data=stdin_data)

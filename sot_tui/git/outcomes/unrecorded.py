@@ -8,13 +8,14 @@ import os
 import time
 
 from sot_tui.base import paths
-from sot_tui.git import git, worktree_journal, worktrees
+from sot_tui.git import repos, runner, worktree_journal, worktrees
 from sot_tui.git.branches import base_branch, refs
 from sot_tui.git.outcomes.arrival import WorkArrival
 from sot_tui.git.outcomes.folder_ids import ensure_folder_id, make_id
 from sot_tui.git.outcomes.known_repositories import read_known_repositories, remember_repository
 from sot_tui.git.outcomes.task_records import Outcome, TaskRecord, TaskRecords, edit_task_records
-from sot_tui.git.timed_process import GitReader
+from sot_tui.git.runner import GitReader
+from sot_tui.git.worktrees import Repository
 
 
 def locate(folder: str, likely: str | None) -> tuple[str, str] | None:
@@ -33,10 +34,10 @@ def locate(folder: str, likely: str | None) -> tuple[str, str] | None:
     return (usual[0], usual_top) if usual else None
 
 
-def list_missing_folders(repo: git.Repository) -> list[str]:
+def list_missing_folders(repo: Repository) -> list[str]:
     """List the folders that a repository's worktrees and its `wt/` branches lack. Raises RefusedError."""
     prefix = refs.HEADS + worktrees.BRANCH_PREFIX
-    listing = git.read_output(repo.main.path, "for-each-ref", "--format=%(refname)", prefix)
+    listing = runner.read_git(repo.main.path, "for-each-ref", "--format=%(refname)", prefix)
     usual = [worktrees.worktree_path(repo.project_path, ref.removeprefix(prefix)) for ref in listing.splitlines()]
     folders = dict.fromkeys(map(os.path.realpath, (*(tree.path for tree in repo.linked), *usual)))
     return [folder for folder in folders if not os.path.lexists(f"{folder}/.git")]
@@ -50,7 +51,7 @@ def build_record(records: TaskRecords, top: str, base: str = "") -> TaskRecord |
     common = records.common
     if os.path.lexists(f"{top}/.git"):
         return None
-    repo = git.find_repository(common)
+    repo = repos.find_repository(common)
     name = worktrees.worktree_name_from_path(top, repo.project_path)
     tree = next((tree for tree in repo.linked if os.path.realpath(tree.path) == top), worktrees.Worktree(top))
     # A locked worktree may be on a disk that is not mounted.
@@ -104,8 +105,8 @@ def _work_out_origin(common: str, branch: refs.BranchRefs, base: str) -> worktre
     given = worktrees.WorktreeOrigin(base, "") if base else None
     found = base_branch.BaseBranchFinder(GitReader(common), common).find_base(branch.name, branch.commit, given)
     # The fork point is also right if the base has been amended or rebased since.
-    start = git.read_output_or_empty(common, "merge-base", "--fork-point", found.ref, branch.commit)
-    start = start or git.read_output_or_empty(common, "merge-base", found.ref, branch.commit)
+    start = runner.read_git_or_empty(common, "merge-base", "--fork-point", found.ref, branch.commit)
+    start = start or runner.read_git_or_empty(common, "merge-base", found.ref, branch.commit)
     return worktrees.WorktreeOrigin(found.name, start or branch.commit)
 
 

@@ -12,11 +12,12 @@ from sot_tui.base import paths
 from sot_tui.base.errors import SotError
 from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
-from sot_tui.git import git, worktrees
+from sot_tui.git import repos, worktrees
 from sot_tui.git.outcomes import lost_folders, unrecorded
 from sot_tui.git.outcomes.arrival import WorkArrival
 from sot_tui.git.outcomes.known_repositories import find_records_of_folder
 from sot_tui.git.outcomes.task_records import TaskRecord, TaskRecords, read_task_records
+from sot_tui.git.worktrees import Repository
 
 
 class WayBack(Record):
@@ -54,7 +55,7 @@ class WayBack(Record):
 
 def _find_current_repository() -> str | None:
     with suppress(SotError, OSError):
-        return git.find_common_git_folder(os.getcwd())
+        return repos.find_common_git_folder(os.getcwd())
     return None
 
 
@@ -89,14 +90,14 @@ def _has_something_to_restore(records: TaskRecords, record: TaskRecord) -> bool:
     return bool(record.commit or arrival.tip) and not arrival.holds_all_work()
 
 
-def list_ways_back(repo: git.Repository, names: Collection[str] = ()) -> list[WayBack]:
+def list_ways_back(repo: Repository, names: Collection[str] = ()) -> list[WayBack]:
     """List a repository's deleted worktrees that can be brought back, whether or not git still lists them.
 
     With `names`, only the worktrees with those short names are examined, since each takes several git commands.
     """
     ways = []
     with suppress(SotError, OSError):
-        records = read_task_records(git.find_common_git_folder(repo.main.path))
+        records = read_task_records(repos.find_common_git_folder(repo.main.path))
         recorded = [records.get_folder(record) for record in records if lost_folders.is_restorable(records, record)]
         for top in dict.fromkeys((*recorded, *unrecorded.list_missing_folders(repo))):
             if not names or worktrees.worktree_name_from_path(top, repo.project_path) in names:
@@ -108,7 +109,7 @@ def list_ways_back(repo: git.Repository, names: Collection[str] = ()) -> list[Wa
 def find_way_back_by_name(name: str) -> WayBack | None:
     """Look for a deleted worktree of the current project by its short name, or as `wt/NAME` or `PROJECT/NAME`."""
     with suppress(SotError, OSError):
-        repo = git.find_repository(os.getcwd())
+        repo = repos.find_repository(os.getcwd())
         short_name = name.removeprefix(f"{os.path.basename(repo.project_path)}/").removeprefix(worktrees.BRANCH_PREFIX)
         return next(iter(list_ways_back(repo, [short_name])), None)
     return None

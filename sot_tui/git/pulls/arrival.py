@@ -4,9 +4,9 @@ A forge's "merged" is about the request's branch, from which a colleague may hav
 """
 
 from sot_tui.base.records import Record
-from sot_tui.git import git
+from sot_tui.git import repos
 from sot_tui.git.merges import dry_run
-from sot_tui.git.timed_process import GitReader
+from sot_tui.git.runner import GitReader
 
 
 class SentChange(Record):
@@ -18,7 +18,7 @@ class SentChange(Record):
     final: str
 
     def list_files(self) -> list[str]:
-        return git.list_changed_files(self.folder, self.before, self.after)
+        return repos.list_changed_files(self.folder, self.before, self.after)
 
     def list_lacking_files(self, commit: str, *, is_its_merge: bool = False) -> list[str]:
         """Return the files in which a commit lacks some of the change. Others may have added to it. Raises SotError.
@@ -26,12 +26,12 @@ class SentChange(Record):
         `is_its_merge` says that a forge made the commit from a branch with this very change. Lines that a reviewer has
         rewritten there then count as arrived, unlike those that were only taken out.
         """
-        differing = set(git.list_changed_files(self.folder, self.final, commit))
+        differing = set(repos.list_changed_files(self.folder, self.final, commit))
         if differing.isdisjoint(self.list_files()):
             return []
         # Applying a change once more does nothing to a file that has it, even under another name.
         again = dry_run.merge_from_base(self.folder, self.before, commit, self.after)
-        doubtful = {*again.conflicts, *git.list_changed_files(self.folder, commit, again.tree)}
+        doubtful = {*again.conflicts, *repos.list_changed_files(self.folder, commit, again.tree)}
         reviewed = again.conflicts if is_its_merge else ()
         paths = sorted(doubtful & differing)
         return [path for path in paths if not self._has_lines(commit, path, may_be_rewritten=path in reviewed)]

@@ -8,7 +8,7 @@ from sot_tui.agents.transcripts.summaries.wording import markdown_to_one_line
 from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line, sanitize_lines
 from sot_tui.comm.report_line import put_headline_first
-from sot_tui.git import git
+from sot_tui.git import runner
 lazy from sot_tui.agents.sessions.session import Session
 lazy from sot_tui.git.pulls.push import CommitSummary
 
@@ -97,7 +97,7 @@ def _choose_summary(folder: str, commits: Sequence[CommitSummary], conversation:
     if conversation.last_answer:
         return conversation.last_answer
     if len(commits) == 1:
-        return git.read_output_or_empty(folder, "log", "-1", "--no-show-signature", "--format=%b", commits[0].id, "--")
+        return runner.read_git_or_empty(folder, "log", "-1", "--no-show-signature", "--format=%b", commits[0].id, "--")
     return "\n".join(f"- {commit.subject}" for commit in commits)
 
 
@@ -106,8 +106,8 @@ def read_template(folder: str, commit: str) -> str:
 
     A folder of templates is used only if it contains exactly one.
     """
-    listed = git.read_nul_separated_output(folder, "ls-tree", "-z", "--full-tree", commit)
-    listed += git.read_nul_separated_output(folder, "ls-tree", "-z", "-r", "--full-tree", commit, ".github", "docs")
+    listed = runner.read_git_entries(folder, "ls-tree", "-z", "--full-tree", commit)
+    listed += runner.read_git_entries(folder, "ls-tree", "-z", "-r", "--full-tree", commit, ".github", "docs")
     # Each entry is `MODE TYPE ID<tab>PATH`, and the mode of a regular file starts with 100.
     files = (entry.split(None, 3) for entry in listed if entry.startswith("100"))
     blobs = {path: blob for _, _, blob, path in files if _TEMPLATE_PATH.fullmatch(path)}
@@ -118,5 +118,5 @@ def read_template(folder: str, commit: str) -> str:
         paths = list(blobs)
     if not paths:
         return ""
-    template = git.read_output(folder, "cat-file", "blob", blobs[paths[0]])
+    template = runner.read_git(folder, "cat-file", "blob", blobs[paths[0]])
     return template[:_MAX_PART_CHARS].strip()

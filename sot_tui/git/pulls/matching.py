@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 
-from sot_tui.git import git
+from sot_tui.git import runner
 lazy from sot_tui.git.checkout import Checkout
 lazy from sot_tui.git.pulls.values import PullRequest
 
@@ -11,7 +11,7 @@ _MAX_COMMITS = 2000
 
 def _read_upstream_name(checkout: Checkout) -> str:
     """Return the name of the branch's upstream on the remote, or "" if it has none or that is its base branch."""
-    ref = git.read_output_or_empty(checkout.top, "config", f"branch.{checkout.branch}.merge")
+    ref = runner.read_git_or_empty(checkout.top, "config", f"branch.{checkout.branch}.merge")
     name = ref.removeprefix("refs/heads/")
     return "" if name == checkout.base else name
 
@@ -27,12 +27,12 @@ def fingerprint_pushed_state_of_branch(checkout: Checkout) -> str:
         return ""
     upstream = _read_upstream_name(checkout)  # a single-branch clone records nothing else about a push
     patterns = [f"refs/remotes/*/{name}" for name in (checkout.branch, upstream) if name]
-    return upstream + git.read_output_or_empty(checkout.top, "for-each-ref", "--format=%(objectname)", *patterns)
+    return upstream + runner.read_git_or_empty(checkout.top, "for-each-ref", "--format=%(objectname)", *patterns)
 
 
 def list_former_branch_tips(checkout: Checkout) -> list[str]:
     """Return every commit that the branch has pointed at, as far as its reflog goes back."""
-    reflog = git.read_output_or_empty(checkout.top, "rev-list", "--walk-reflogs", f"refs/heads/{checkout.branch}", "--")
+    reflog = runner.read_git_or_empty(checkout.top, "rev-list", "--walk-reflogs", f"refs/heads/{checkout.branch}", "--")
     return list(dict.fromkeys([checkout.head, *reflog.split()]))
 
 
@@ -50,7 +50,9 @@ def find_pull_request(checkout: Checkout, pulls: Sequence[PullRequest]) -> PullR
     if not candidates:
         return None
     tips = "\n".join([*list_former_branch_tips(checkout), f"^{checkout.base_ref or checkout.base}"]).encode()
-    own = set(git.run(checkout.top, "rev-list", f"-n{_MAX_COMMITS}", "--stdin", stdin_data=tips).out.decode().split())
+    own = set(
+        runner.run_git(checkout.top, "rev-list", f"-n{_MAX_COMMITS}", "--stdin", stdin_data=tips).out.decode().split()
+    )
     matches = [
         pull
         for pull in candidates

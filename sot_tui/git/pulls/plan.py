@@ -11,7 +11,7 @@ from itertools import count
 
 from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.base.records import Record
-from sot_tui.git import checkout as checkouts, gh, git, ignored_files, project, worktrees
+from sot_tui.git import checkout as checkouts, gh, ignored_files, project, runner, worktrees
 from sot_tui.git.branches.stray_work import list_stray_work
 from sot_tui.git.checkout import Checkout
 from sot_tui.git.conflicts import rebasing
@@ -159,7 +159,7 @@ def _block_private_commits(plan: PullRequestPlan) -> PullRequestPlan:
     commits = [commit.id for commit in plan.push.new_commits if commit.id not in users_own]
     if not commits:
         return plan
-    fork = git.read_output_or_empty(checkout.top, "merge-base", checkout.head, checkout.base_ref) or f"{commits[0]}^"
+    fork = runner.read_git_or_empty(checkout.top, "merge-base", checkout.head, checkout.base_ref) or f"{commits[0]}^"
     main = ignored_files.find_source_checkout(checkout.top)
     if files := private_files.find_private_files_in_commits(checkout.top, main, fork, commits):
         return plan.replace(
@@ -312,11 +312,11 @@ def _complete_plan_from_github_reply(
     url = remote.push_urls[0]
     remote_refs = project_refs if url == layout.project_url else push.list_remote_refs(top, url)
     commits = push.list_commits_in_range(top, [checkout.head], [base_tip])
-    local_base = git.read_output_or_empty(
+    local_base = runner.read_git_or_empty(
         top, "rev-parse", "-q", "--verify", f"{checkout.base_ref or checkout.base}^{{commit}}"
     )
     own = push.list_commits_in_range(top, [checkout.head], filter(None, [base_tip, local_base]))
-    status = git.read_output(top, "status", "--porcelain=v1", "-z", "--untracked-files=normal")
+    status = runner.read_git(top, "status", "--porcelain=v1", "-z", "--untracked-files=normal")
     tips = push.TargetRepositoryBranchTips(base_tip, public_tips)
     push_plan = push.plan_push(checkout, remote, branch, remote_refs, tips)
     # Branch names are reused. If other work has this name on the remote, push under a numbered one.
@@ -412,7 +412,7 @@ def _plan_for_branch_changed_after_merge(
     """
     top = plan.checkout.top
     head = plan.checkout.head
-    if git.run(top, "cat-file", "-e", merged.head).ok and not push.list_commits_in_range(
+    if runner.run_git(top, "cat-file", "-e", merged.head).ok and not push.list_commits_in_range(
         top, [f"{merged.head}...{head}"], [base_tip], "--cherry-pick", "--right-only", "--no-merges"
     ):
         return plan.replace(step=PullRequestStep.CLEAN_UP)  # it was only rebased, or merged with its base

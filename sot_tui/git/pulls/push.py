@@ -11,12 +11,13 @@ from typing import NamedTuple
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.records import Record
-from sot_tui.git import checkout as checkouts, git, project, timed_process, worktrees
+from sot_tui.base.runner import run_program
+from sot_tui.git import checkout as checkouts, project, repos, runner, worktrees
 from sot_tui.git.branches import refs
 from sot_tui.git.checkout import Checkout
-from sot_tui.git.git_commands.building import build_git_command
 from sot_tui.git.pulls import matching
 from sot_tui.git.pulls.shared_branch import describe_others_work
+from sot_tui.git.runner import GitReader, build_git_command
 lazy from sot_tui.git.pulls.remotes import GitRemote
 
 _NETWORK_TIMEOUT_S = 120
@@ -82,7 +83,7 @@ class PushRefusedError(RefusedError):
 def list_remote_refs(folder: str, url: str, timeout: float = _NETWORK_TIMEOUT_S) -> dict[str, str]:
     """Return a remote's branches and tags by full name, with `HEAD`. Raises RefusedError if it cannot be reached."""
     args = ("ls-remote", "--", url, "HEAD", "refs/heads/*", "refs/tags/*")
-    result = git.run(folder, *args, timeout=timeout, detached=True)
+    result = runner.run_git(folder, *args, timeout=timeout, detached=True)
     if not result.ok:
         raise RefusedError(f"{hide_credentials(url)} cannot be read: {hide_credentials(result.error)}")
     pairs = re.findall(r"(?m)^(\w+)\t(HEAD|refs/(?:heads|tags)/\S+?)(?:\^\{\})?$", os.fsdecode(result.out))
@@ -107,13 +108,13 @@ def download_missing_commits(
     missing = sorted(
         (name for name in remote_refs if remote_refs[name] not in present), key=lambda name: name not in essential
     )
-    if missing and git.read_output_or_empty(folder, "rev-parse", "--is-shallow-repository") == "true":
+    if missing and runner.read_git_or_empty(folder, "rev-parse", "--is-shallow-repository") == "true":
         missing = [name for name in missing if name in essential]
     if not missing:
         return present
     # With --dry-run, git still downloads the objects, but stores no ref.
     options = ("--dry-run", "--quiet", "--no-tags", "--no-prune", "--no-auto-gc", "--recurse-submodules=no")
-    git.run(
+    runner.run_git(
         folder, "fetch", *options, "--", url, *missing[:_MAX_FETCHED_REFS], timeout=_NETWORK_TIMEOUT_S, detached=True
     )
     return _filter_locally_available_commits(folder, remote_refs.values())
@@ -121,7 +122,7 @@ def download_missing_commits(
 
 def _filter_locally_available_commits(folder: str, ids: Iterable[str]) -> set[str]:
     stdin = "".join(f"{commit}\n" for commit in set(ids)).encode()
-    types = git.read_output(folder, "cat-file", "--batch-check=%(objectname) %(objecttype)", stdin_data=stdin)
+    types = runner.read_git(folder, "cat-file", "--batch-check=%(objectname) %(objecttype)", stdin_data=stdin)
     return set(re.findall(r"(?m)^(\w+) commit$", types))
 
 
@@ -131,7 +132,7 @@ def list_commits_in_range(
     """Return the commits of `revisions` that no commit in `excluded` contains, oldest first."""
     stdin = os.fsencode("".join(f"{line}\n" for line in (*revisions, *(f"^{commit}" for commit in excluded))))
     args = ("rev-list", "--reverse", "--topo-order", "--format=%H%x00%s", *options, "--stdin")
-    lines = git.read_output(folder, *args, stdin_data=stdin, extra_env=_TRUE_HISTORY).split("\n")
+    lines = runner.read_git(folder, *args, stdin_data=stdin, extra_env=_TRUE_HISTORY).split("\n")
     return tuple(CommitSummary(*line.split("\0", 1)) for line in lines if "\0" in line)
 
 
@@ -156,7 +157,7 @@ def plan_push(
     new_ids = {commit.id for commit in new_commits}
     replaced = list_commits_in_range(top, [remote_tip], [checkout.head]) if remote_tip else ()
     updated = _find_commit_updated_by_forge(checkout, remote_tip, base_tip) if replaced else None
-    only_adds = updated is not None and git.is_known_ancestor(top, updated, checkout.head)
+    only_adds = updated is not None and repos.is_known_ancestor(top, updated, checkout.head)
     return PushPlan(
         remote.name, url, branch, checkout.head, remote_tip, new_commits,
         catch_up=tuple(commit.id for commit in arriving if commit.id not in new_ids),
@@ -171,7 +172,7 @@ def _find_commit_updated_by_forge(checkout: Checkout, remote_tip: str, base_tip:
     tips = matching.list_former_branch_tips(checkout)
     if not list_commits_in_range(checkout.top, [remote_tip], tips):
         return None
-    reader = timed_process.GitReader(checkout.top)
+    reader = GitReader(checkout.top)
     on_remote = set(refs.read_identities(reader, remote_tip, "--not", base_tip).values())
     for tip, identity in refs.read_identities(reader, "--no-walk=unsorted", *tips).items():
         if identity in on_remote and not describe_others_work(checkout.top, remote_tip, tip, [base_tip], tip):
@@ -196,14 +197,14 @@ def _is_force_push_safe(checkout: Checkout, remote_tip: str, base_tip: str) -> b
     subject, which a rebase keeps. The author's name is not used, since it proves nothing.
     """
     top = checkout.top
-    reader = timed_process.GitReader(checkout.top)
+    reader = GitReader(checkout.top)
     if list_commits_in_range(top, [remote_tip], matching.list_former_branch_tips(checkout)):
         return False
     reflog = [*refs.read_reflog(reader, refs.HEADS + checkout.branch), *refs.read_reflog(reader, "HEAD")]
     own = {entry.identity for entry in reflog if _CREATES_COMMIT.match(entry.action)}
     dropped = checkouts.find_dropped_commits(checkout, remote_tip)
     kept = [f"^{commit}" for commit in (checkout.head, base_tip, *filter(None, [checkout.base_ref]), *dropped)]
-    lost = git.read_output(
+    lost = runner.read_git(
         top, "rev-list", "--format=>%at%f", "--stdin", stdin_data=os.fsencode("\n".join([remote_tip, *kept]))
     )
     return own.issuperset(re.findall(r"(?m)^>(.*)$", lost))
@@ -229,18 +230,18 @@ def push_commit(folder: str, remote: str, commit: str, branch: str, *, replaces:
         options.append("--no-verify")
     command, environ = build_git_command(folder, ("push", *options, "--", remote, f"{commit}:{ref}"), as_user=True)
     try:
-        code, out, stderr = timed_process.run_with_timeout(command, folder, environ, git.WRITE_TIMEOUT_S, b"")
+        code, out, stderr = run_program(command, runner.WRITE_TIMEOUT_S, env=environ, cwd=folder)
     except OSError as error:
         raise RefusedError(f"git push did not finish: {error.strerror}") from error
     if code:
-        raise PushRefusedError(_extract_push_error_lines(out + b"\n" + stderr.encode()))
-    return [hide_credentials(line) for line in project.split_output_into_lines(stderr.encode())]
+        raise PushRefusedError(_extract_push_error_lines(out + b"\n" + stderr.strip()))
+    return [hide_credentials(line) for line in project.split_output_into_lines(stderr.strip())]
 
 
 def _set_upstream(checkout: Checkout, plan: PushPlan) -> None:
     """Make the local branch track the remote one. `git push -u` does not when it is given a commit id."""
-    git.run(checkout.top, "config", f"branch.{checkout.branch}.remote", plan.remote)
-    git.run(checkout.top, "config", f"branch.{checkout.branch}.merge", f"refs/heads/{plan.branch}")
+    runner.run_git(checkout.top, "config", f"branch.{checkout.branch}.remote", plan.remote)
+    runner.run_git(checkout.top, "config", f"branch.{checkout.branch}.merge", f"refs/heads/{plan.branch}")
 
 
 def _extract_push_error_lines(output: bytes) -> list[str]:

@@ -10,8 +10,9 @@ import re
 from sot_tui.base import runner
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.records import Record
-from sot_tui.git import gh, git
+from sot_tui.git import gh
 from sot_tui.git.pulls.values import GitHubRepository
+from sot_tui.git.runner import read_git, read_git_entries
 
 _PREFERRED_NAMES = ("upstream", "github", "origin")
 _URL = re.compile(
@@ -96,7 +97,7 @@ class RepositoryRemotes(Record):
 def read_repository_remotes(folder: str) -> RepositoryRemotes:
     """Read a clone's remotes, without using the network. Raises NotOnGitHubError if none is on GitHub."""
     urls: dict[str, dict[str, list[str]]] = {}
-    for name, url, use in re.findall(r"(?m)^(\S+)\t(.*?) \((fetch|push)\)", git.read_output(folder, "remote", "-v")):
+    for name, url, use in re.findall(r"(?m)^(\S+)\t(.*?) \((fetch|push)\)", read_git(folder, "remote", "-v")):
         urls.setdefault(name, {"fetch": [], "push": []})[use].append(url)
     all_urls = {url for by_use in urls.values() for url in by_use["fetch"] + by_use["push"]}
     addresses = {url: _parse_github_url(folder, url) for url in all_urls}
@@ -108,7 +109,7 @@ def read_repository_remotes(folder: str) -> RepositoryRemotes:
             remotes.append(GitRemote(name, fetch_url, push_urls, addresses[fetch_url], addresses[push_urls[0]]))
     if not any(remote.fetches_from for remote in remotes):
         raise NotOnGitHubError("None of the repository's remotes is on a GitHub host that gh is signed in to")
-    entries = (entry.partition("\n") for entry in git.read_nul_separated_output(folder, "config", "-z", "--list"))
+    entries = (entry.partition("\n") for entry in read_git_entries(folder, "config", "-z", "--list"))
     settings = {key: value for key, _, value in entries}
     remotes.sort(
         key=lambda remote: (
@@ -136,7 +137,7 @@ def find_project_remote(folder: str) -> str:
 
 def has_github_remote(folder: str) -> bool:
     """Return whether the clone fetches from a GitHub repository."""
-    urls = re.findall(r"(?m)^\S+\t(.*?) \(fetch\)", git.read_output(folder, "remote", "-v"))
+    urls = re.findall(r"(?m)^\S+\t(.*?) \(fetch\)", read_git(folder, "remote", "-v"))
     return any(_parse_github_url(folder, url) for url in urls)
 
 

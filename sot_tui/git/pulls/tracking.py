@@ -13,7 +13,7 @@ from collections.abc import Collection, Iterable, Mapping
 from contextlib import suppress
 
 from sot_tui.base.errors import RefusedError, SotError
-from sot_tui.git import checkout as checkouts, gh, git
+from sot_tui.git import checkout as checkouts, gh, runner
 from sot_tui.git.branches.landed import SERVER_MERGE_REFS
 from sot_tui.git.checkout import Checkout
 from sot_tui.git.pulls import matching, query, remotes
@@ -297,12 +297,12 @@ def record_github_merge_in_ref(checkout: Checkout, pull: PullRequest) -> None:
     changed the branch, it is written only once the work is seen in that commit.
     """
     if pull.merge_commit.isalnum() and (pull.head == checkout.head or _has_arrived(checkout, pull)):
-        git.run(checkout.top, "update-ref", f"{SERVER_MERGE_REFS}/{pull.merge_commit}", checkout.head)
+        runner.run_git(checkout.top, "update-ref", f"{SERVER_MERGE_REFS}/{pull.merge_commit}", checkout.head)
 
 
 def _has_arrived(checkout: Checkout, pull: PullRequest) -> bool:
     try:
-        fork = git.read_output(checkout.top, "merge-base", checkout.head, f"{pull.merge_commit}^")
+        fork = runner.read_git(checkout.top, "merge-base", checkout.head, f"{pull.merge_commit}^")
         change = SentChange(checkout.top, fork, checkout.head, checkout.head)
         return not change.list_lacking_files(pull.merge_commit, is_its_merge=True)
     except SotError:  # it has not been fetched
@@ -313,7 +313,7 @@ def fetch_base_branch(folder: str, remote: str, base: str) -> None:
     """Update the remote-tracking branch of a pull request's base, if the remote can be reached."""
     refspec = f"+refs/heads/{base}:refs/remotes/{remote}/{base}"
     options = ("--quiet", "--no-tags", "--no-write-fetch-head", "--recurse-submodules=no")
-    git.run(folder, "fetch", *options, "--", remote, refspec, timeout=_FETCH_TIMEOUT_S, detached=True)
+    runner.run_git(folder, "fetch", *options, "--", remote, refspec, timeout=_FETCH_TIMEOUT_S, detached=True)
 
 
 def record_merged_pull_requests(home: CommHome, folders: Iterable[str]) -> None:

@@ -15,11 +15,11 @@ lazy from tempfile import TemporaryDirectory
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError
-from sot_tui.git import changes, diff, git, side_folders, tree_edits
+from sot_tui.git import changes, diff, repos, runner, side_folders, tree_edits
 from sot_tui.git.changes import GitSnapshot
 from sot_tui.git.reviews import views
 from sot_tui.git.reviews.store import reviews_folder
-from sot_tui.git.timed_process import GitReader
+from sot_tui.git.runner import GitReader
 lazy from sot_tui.git.checkout import Checkout
 lazy from sot_tui.git.reviews.values import DiffRange, ReviewDiff, ReviewedVersion
 lazy from sot_tui.git.status import ChangedFile
@@ -85,7 +85,7 @@ class ReviewDiffReader:
         names = listing.split("\0")[:-1]  # every name ends with NUL
         wanted = filter(is_wanted, names)
         # A sparse clone may not have the contents of the files that it leaves out.
-        present = git.join_with_nul(name for name in wanted if os.path.lexists(f"{reader.folder}/{name}"))
+        present = runner.join_with_nul(name for name in wanted if os.path.lexists(f"{reader.folder}/{name}"))
         os.mkdir(target)
         reader.read_output_bytes(*options, "checkout-index", f"--prefix={target}/", "-z", "--stdin", stdin=present)
         os.unlink(index_path)
@@ -135,7 +135,7 @@ class ReviewDiffReader:
 
 def _find_worktree(folder: str) -> str:
     """Return the top of the linked worktree that contains `folder`, or "" if there is none."""
-    top = git.find_checkout_root(folder)
+    top = repos.find_checkout_root(folder)
     return top if os.path.isfile(f"{top}/.git") else ""
 
 

@@ -18,7 +18,7 @@ from sot_tui.base.errors import RefusedError, UnreadableError
 from sot_tui.base.json_file import JsonFile, stored_as
 from sot_tui.base.records import Record
 from sot_tui.base.text import short_hash
-from sot_tui.git import git
+from sot_tui.git import repos
 from sot_tui.git.outcomes.folder_ids import ensure_folder_id, read_folder_id
 from sot_tui.git.outcomes.task_records import read_task_records
 from sot_tui.git.reviews.values import ReviewComment, ReviewedVersion
@@ -197,7 +197,7 @@ class ReviewStore:
         """
         if not os.path.lexists(self.folder):
             return _WorktreeIdentity(self.folder, "", "")
-        git_folder = git.find_git_folder(self.folder)
+        git_folder = repos.find_git_folder(self.folder)
         if not git_folder:
             return None
         for name in ("commondir", "description"):  # of a linked worktree, and of a main one

@@ -14,9 +14,8 @@ from sot_tui.git import changes, diff, tree_edits
 from sot_tui.git.changes import GitSnapshot
 from sot_tui.git.checks.changed_tests import is_test_path
 from sot_tui.git.conflicts.changelog import is_changelog
-from sot_tui.git.git import join_with_nul
 from sot_tui.git.reviews.values import DiffRange, FileDiff, ReviewDiff, ReviewedVersion
-from sot_tui.git.timed_process import GitReader, GitUsageError
+from sot_tui.git.runner import GitReader, GitUsageError, join_with_nul
 lazy from sot_tui.git.status import ChangedFile
 
 LOCK_FILE = "lock file"

@@ -18,7 +18,7 @@ from contextlib import suppress
 
 from sot_tui.base.disk import Disk
 from sot_tui.base.records import Record
-from sot_tui.git import git
+from sot_tui.git import repos, runner
 from sot_tui.git.untrusted.runnable_files import normalize_name
 
 _INCLUDE = re.compile(r"include\.path|includeif\..*\.path")
@@ -75,7 +75,7 @@ class CheckoutSettings:
                 self.settings += self._read("--file", file)
 
     def _read(self, *source: str) -> list[GitSetting]:
-        listing = git.read_nul_separated_output(self.top, "config", *source, "-z", "--list", "--show-origin")
+        listing = runner.read_git_entries(self.top, "config", *source, "-z", "--list", "--show-origin")
         settings = []
         for origin, entry in zip(listing[::2], listing[1::2], strict=True):
             kind, _, name = origin.partition(":")
@@ -99,7 +99,7 @@ class CheckoutSettings:
 
     def _list_own_attribute_files(self) -> list[str]:
         named = self.list_values("core.attributesfile")
-        return [f"{git.find_common_git_folder(self.top)}/info/attributes", f"{_get_user_folder()}/attributes", *named]
+        return [f"{repos.find_common_git_folder(self.top)}/info/attributes", f"{_get_user_folder()}/attributes", *named]
 
     def read_own_attributes(self) -> bytes:
         """Return the user's attributes that are in no `.gitattributes`. Raises OSError."""

@@ -8,7 +8,7 @@ import re
 from collections.abc import Iterable
 lazy import tempfile
 
-from sot_tui.git import git
+from sot_tui.git import repos, runner
 from sot_tui.git.merges import hooks, inspection
 from sot_tui.git.untrusted import trees
 
@@ -26,7 +26,7 @@ def list_added_content(project: str, old: str, new: str) -> list[str]:
     if not in_lfs and "filter=lfs" not in trees.list_chosen_drivers(project, entries):
         return []
     # A later push needs the content of every commit, and not only that of the last.
-    listing = git.read_output(project, "rev-list", "--objects", new, f"^{old}", "--").split("\n")
+    listing = runner.read_git(project, "rev-list", "--objects", new, f"^{old}", "--").split("\n")
     names = {blob: name for blob, _, name in (line.partition(" ") for line in listing) if name}
     names |= {blob: name for name, blob in arrived.items()}
     sizes = trees.read_blob_sizes(project, names.keys() - known)
@@ -52,13 +52,15 @@ def _list_paths_in_lfs(project: str, commit: str, paths: Iterable[str]) -> list[
             "-c",
             "index.sparse=false",
         )
-        git.read_output(project, *options, "read-tree", commit, extra_env=environ)
+        runner.read_git(project, *options, "read-tree", commit, extra_env=environ)
         question = ("check-attr", "--cached", "-z", "--stdin", "filter")
-        answer = git.read_output(project, *options, *question, stdin_data=git.join_with_nul(paths), extra_env=environ)
+        answer = runner.read_git(
+            project, *options, *question, stdin_data=runner.join_with_nul(paths), extra_env=environ
+        )
     fields = answer.split("\0")
     return [path for path, value in zip(fields[::3], fields[2::3], strict=False) if value == "lfs"]
 
 
 def _find_store(project: str) -> str:
-    storage = git.read_output_or_empty(project, "config", "lfs.storage") or "lfs"
-    return os.path.join(git.find_common_git_folder(project), storage, "objects")
+    storage = runner.read_git_or_empty(project, "config", "lfs.storage") or "lfs"
+    return os.path.join(repos.find_common_git_folder(project), storage, "objects")

@@ -10,7 +10,7 @@ from collections.abc import Collection
 from sot_tui.git import changes, diff
 from sot_tui.git.merges import inspection
 from sot_tui.git.reviews.values import FileDiff
-from sot_tui.git.timed_process import GitReader
+from sot_tui.git.runner import GitReader
 from sot_tui.git.untrusted import trees
 lazy from sot_tui.git.status import ChangedFile
 

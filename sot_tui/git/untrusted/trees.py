@@ -6,7 +6,7 @@ from collections.abc import Iterable
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.records import Record
-from sot_tui.git import git
+from sot_tui.git import runner
 from sot_tui.git.untrusted.runnable_files import normalize_name
 
 LINK_MODE = "120000"
@@ -22,7 +22,7 @@ class TreeEntry(Record):
 
 def list_entries(folder: str, commit: str) -> list[TreeEntry]:
     entries = []
-    for line in git.read_nul_separated_output(folder, "ls-tree", "-r", "-z", "--full-tree", commit):
+    for line in runner.read_git_entries(folder, "ls-tree", "-r", "-z", "--full-tree", commit):
         header, _, path = line.partition("\t")
         mode, _, blob = header.split()
         entries.append(TreeEntry(mode, blob, path))
@@ -31,12 +31,12 @@ def list_entries(folder: str, commit: str) -> list[TreeEntry]:
 
 def read_blob_sizes(folder: str, ids: Iterable[str]) -> dict[str, int]:
     """Return the size of each of the objects that is a blob."""
-    listing = git.read_output(folder, "cat-file", "--batch-check", stdin_data=_join_lines(ids))
+    listing = runner.read_git(folder, "cat-file", "--batch-check", stdin_data=_join_lines(ids))
     return {blob: int(size) for blob, size in re.findall(r"(?m)^(\w+) blob (\d+)$", listing)}
 
 
 def read_blobs(folder: str, ids: Iterable[str]) -> dict[str, bytes]:
-    result = git.run(folder, "cat-file", "--batch", stdin_data=_join_lines(ids))
+    result = runner.run_git(folder, "cat-file", "--batch", stdin_data=_join_lines(ids))
     if not result.ok:
         raise RefusedError(result.error)
     blobs = {}

@@ -11,7 +11,7 @@ from contextlib import suppress
 
 from sot_tui.base import paths, toml_file
 from sot_tui.base.disk import Disk
-from sot_tui.git import git
+from sot_tui.git import runner
 from sot_tui.git.working_copy.disposable import OWN_BUILD_FOLDER
 
 _CARGO_VARIABLES = {
@@ -35,7 +35,7 @@ def isolate_builds(top: str, environ: Mapping[str, str]) -> dict[str, str]:
         name: value for name, value in environ.items() if name not in _VARIABLES or _stays_inside(top, top, value)
     }
     names = {"Cargo.toml", *(name for row in _CACHES for name in row[1])}
-    tracked = git.read_nul_separated_output(top, "ls-files", "-z", "--", *(f":(glob)**/{name}" for name in names))
+    tracked = runner.read_git_entries(top, "ls-files", "-z", "--", *(f":(glob)**/{name}" for name in names))
     files = sorted((f"{top}/{name}" for name in tracked), key=lambda path: path.count("/"))
     for variable, settings_names, key, own_folder in _CACHES:
         outermost = next((path for path in files if os.path.basename(path) in settings_names), None)
@@ -114,7 +114,10 @@ def _list_cargo_settings(folder: str, environ: Mapping[str, str]) -> Iterator[st
 
 def _prepare_target_folder(top: str, workspace: str) -> str:
     """Return Cargo's usual folder if git ignores it, and otherwise one inside a folder that ignores itself."""
-    if _stays_inside(top, workspace, "target") and git.run(top, "check-ignore", "-q", f"{workspace}/target/debug").ok:
+    if (
+        _stays_inside(top, workspace, "target")
+        and runner.run_git(top, "check-ignore", "-q", f"{workspace}/target/debug").ok
+    ):
         return f"{workspace}/target"
     # `cargo clean` deletes the target folder, so the .gitignore lies above it.
     folder = f"{top}/{OWN_BUILD_FOLDER}"

@@ -13,7 +13,7 @@ from itertools import islice
 lazy import hashlib
 
 from sot_tui.base.records import Record
-from sot_tui.git import git, project
+from sot_tui.git import project, repos, runner
 
 RECORD_FILE = "sot-tui-brought"
 """The file in a worktree's git folder that lists each disposable file as `SIGNATURE PATH` and a NUL."""
@@ -48,7 +48,7 @@ class DisposableFiles:
     def __init__(self, top: str) -> None:
         self._top = top
         self._generated = project.read_project_settings(top).generated
-        self._recorded = read_record(git.find_git_folder(top))
+        self._recorded = read_record(repos.find_git_folder(top))
 
     def covers_untracked(self, name: str) -> bool:
         """Return whether a file is disposable although git does not ignore it."""
@@ -121,7 +121,7 @@ class UntrackedFiles(Record):
 
 
 def split_untracked_files(top: str) -> UntrackedFiles:
-    names = git.read_nul_separated_output(top, "ls-files", "-z", "--others", "--exclude-standard")
+    names = runner.read_git_entries(top, "ls-files", "-z", "--others", "--exclude-standard")
     covered = set(filter(DisposableFiles(top).covers_untracked, names)) if names else set()
     return UntrackedFiles(work=[name for name in names if name not in covered], disposable=sorted(covered))
 
@@ -133,7 +133,7 @@ def list_ignored_paths(top: str, mode: str = "matching") -> list[str]:
 
 def _read_status(top: str, ignored: str) -> list[str]:
     options = ("--porcelain=v1", "-z", "--no-renames", "--untracked-files=normal", f"--ignored={ignored}")
-    return git.read_nul_separated_output(top, "status", *options)
+    return runner.read_git_entries(top, "status", *options)
 
 
 @contextmanager
@@ -162,8 +162,8 @@ def record_new_files(top: str) -> Iterator[None]:
                 records.append(f"{stat_signature(f'{top}/{name}')} {name}")
             elif is_folder and os.path.basename(name) in _BUILD_FOLDERS:
                 records.append(f"{_WHOLE_FOLDER} {name}")
-        with open(f"{git.read_output(top, 'rev-parse', '--absolute-git-dir')}/{RECORD_FILE}", "ab") as record:
-            record.write(git.join_with_nul(records))
+        with open(f"{runner.read_git(top, 'rev-parse', '--absolute-git-dir')}/{RECORD_FILE}", "ab") as record:
+            record.write(runner.join_with_nul(records))
 
 
 def stat_signature(path: str) -> str:

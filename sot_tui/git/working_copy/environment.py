@@ -15,12 +15,13 @@ from itertools import takewhile
 from sot_tui.agents import catalog
 from sot_tui.base.records import Record
 from sot_tui.base.text import short_hash
-from sot_tui.git import git, project_environment, worktrees
+from sot_tui.git import project_environment, repos, runner, worktrees
 from sot_tui.git.confinement import marks
 from sot_tui.git.project_environment import find_checkout_above, holds_home
 from sot_tui.git.shell import variables
 from sot_tui.git.working_copy import build_folders, ports, python_environments
 from sot_tui.git.working_copy.python_startup import sitecustomize
+from sot_tui.git.worktrees import Repository
 
 VENV_FOLDERS = (".venv", "venv")
 _BORROWED_VARIABLE = "SOT_BORROWED_PYTHON"
@@ -111,7 +112,7 @@ class WorkingCopy(Record):
                 _prepend(result, "PATH", f"{overlay}/bin")
             elif not os.path.lexists(f"{borrowed}/bin/python"):  # a conda environment of other tools
                 _prepend(result, "PATH", f"{borrowed}/bin")
-        if git.read_output(self.top, "ls-files", "--", "*.py", "*pyproject.toml", "*requirements.txt"):
+        if runner.read_git(self.top, "ls-files", "--", "*.py", "*pyproject.toml", "*requirements.txt"):
             result[sitecustomize.CHECKOUTS_VARIABLE] = "\n".join((self.top, *self.others))
             _prepend(result, "PYTHONPATH", python_environments.STARTUP_FOLDER)
             _prepend(result, "PATH", *(f"{self.top}/{name}/bin" for name in VENV_FOLDERS))
@@ -174,7 +175,7 @@ def _prepend(environ: dict[str, str], name: str, *folders: str) -> None:
     environ[name] = ":".join(dict.fromkeys((*folders, *(current.split(":") if current else ()))))
 
 
-def describe_working_copy(repo: git.Repository, top: str, git_folder: str) -> WorkingCopy:
+def describe_working_copy(repo: Repository, top: str, git_folder: str) -> WorkingCopy:
     checkouts = (os.path.realpath(tree.path) for tree in (repo.main, *repo.linked) if not tree.bare)
     others = tuple(path for path in checkouts if path != top and not holds_home(path))
     return WorkingCopy(top, git_folder, others, "" if repo.main.bare else os.path.realpath(repo.main.path))
@@ -186,4 +187,4 @@ def find_working_copy(folder: str) -> WorkingCopy | None:
     git_folder = worktrees.read_gitdir_from_dot_git_file(top) if top else ""
     if not git_folder or not os.path.exists(f"{git_folder}/commondir"):
         return None
-    return describe_working_copy(git.find_repository(top), top, git_folder).replace(is_sandboxed=marks.is_marked(top))
+    return describe_working_copy(repos.find_repository(top), top, git_folder).replace(is_sandboxed=marks.is_marked(top))

@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping
 from contextlib import suppress
 lazy import shutil
 
-from sot_tui.git import git
+from sot_tui.git import runner
 from sot_tui.git.working_copy.environment import VENV_FOLDERS, WorkingCopy
 from sot_tui.git.working_copy.python_environments import is_python_environment
 from sot_tui.git.working_copy.python_startup.sitecustomize import is_inside
@@ -56,7 +56,7 @@ def find_foreign_code(copy: WorkingCopy, command: str, environ: Mapping[str, str
     PYTHONPATH where another checkout's install is in reach.
     """
     text = _expand_variables(_read_command_and_scripts(copy.top, command), environ)
-    names = git.read_nul_separated_output(copy.top, "ls-tree", "-r", "-z", "--name-only", "HEAD")
+    names = runner.read_git_entries(copy.top, "ls-tree", "-r", "-z", "--name-only", "HEAD")
     cause = _find_named_source(copy, _expand_variables(command, environ), text, names)
     if cause:
         return cause
@@ -88,7 +88,7 @@ def predict_refusal(main: str, setup: str, check: str, home: str) -> str:
     if not check.strip():
         return ""
     text = _expand_variables(_read_command_and_scripts(main, check), environ)
-    names = git.read_nul_separated_output(main, "ls-files", "-z") if os.path.lexists(f"{main}/.git") else []
+    names = runner.read_git_entries(main, "ls-files", "-z") if os.path.lexists(f"{main}/.git") else []
     cause = _find_named_source(copy, _expand_variables(check, environ), text, names)
     cause = cause or _find_unredirected_install(copy, text, environ)
     return f"The check would be refused: {cause}" if cause else ""

@@ -18,7 +18,7 @@ from collections.abc import Callable, Iterator
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError, SotError, describe_error
-from sot_tui.git import git, worktrees
+from sot_tui.git import runner, worktrees
 from sot_tui.git.working_copy import disposable
 
 _NO_NETWORK = {"GIT_NO_LAZY_FETCH": "1", "GIT_ALLOW_PROTOCOL": "none"}
@@ -37,7 +37,7 @@ def describe_unsaved_work(folder: str, project: str, commit: str) -> str:
     top = os.path.realpath(folder)
 
     def is_committed(path: str) -> bool:
-        return git.run(project, "cat-file", "-e", f"{commit}:{os.path.relpath(path, top)}").ok
+        return runner.run_git(project, "cat-file", "-e", f"{commit}:{os.path.relpath(path, top)}").ok
 
     pending: list[tuple[str, Callable[[str], bool]]] = [(top, is_committed)]
     while pending:
@@ -88,7 +88,7 @@ class _Repository:
     def _run(self, *args: str, stdin: str = "", extra_env: dict[str, str] | None = None) -> str:
         location = (f"--git-dir={self._git_folder}", f"--work-tree={self._folder}")
         environ = _NO_NETWORK | (extra_env or {})
-        return git.read_output("/", *location, *args, stdin_data=stdin.encode(), extra_env=environ)
+        return runner.read_git("/", *location, *args, stdin_data=stdin.encode(), extra_env=environ)
 
     def _read_own_settings(self) -> list[tuple[str, str]]:
         """Return the keys and values that come from the repository, and not from the user's or the system's files."""

@@ -8,7 +8,7 @@ from typing import NamedTuple
 from msgspec.structs import asdict, astuple
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.git import git, ignored_files, project, worktrees
+from sot_tui.git import ignored_files, project, repos, runner, worktrees
 from sot_tui.git.working_copy import approval, databases, disposable, setup_command
 from sot_tui.git.working_copy.instruction_files import list_untracked_instructions
 from sot_tui.git.working_copy.proposal import propose_commands
@@ -45,7 +45,7 @@ def read_question(folder: str, *, only_if_due: bool = False) -> ProjectQuestion:
     With `only_if_due`, nothing is proposed once the user has answered.
     """
     top = ignored_files.find_source_checkout(folder)
-    common = git.find_common_git_folder(folder)
+    common = repos.find_common_git_folder(folder)
     config = project.read_git_config(top)
     settings = project.parse_project_settings(config)
     stored = dict(config)
@@ -120,7 +120,7 @@ def save_answer(
     Existing worktrees get the files that they lack. Returns warnings about what they still lack.
     """
     top = ignored_files.find_source_checkout(folder)
-    common = git.find_common_git_folder(folder)
+    common = repos.find_common_git_folder(folder)
     warnings: list[str] = []
     if answer:
         try:
@@ -133,19 +133,19 @@ def save_answer(
         proposed = asdict(before.proposed)
         for key, value in asdict(answer).items():
             if value.strip() or proposed[key]:  # an empty value overrides a global one, and is not proposed again
-                git.read_output(top, "config", "--local", "--replace-all", "--", f"sot-tui.{key}", value.strip())
+                runner.read_git(top, "config", "--local", "--replace-all", "--", f"sot-tui.{key}", value.strip())
         for worktree in worktrees.list_created_worktrees(top):
             warnings += ignored_files.copy_project_files(top, worktree)
         is_first_setup = answer.setup.strip() and not before.current.setup
         if is_first_setup and any(map(setup_command.is_pending, worktrees.list_created_worktrees(top))):
             warnings.append("an existing worktree is set up when you end its agent and run it again")
         if find_untested not in {None, before.finds_untested}:
-            git.read_output(top, "config", "--local", "--replace-all", project.UNTESTED_KEY, str(find_untested).lower())
+            runner.read_git(top, "config", "--local", "--replace-all", project.UNTESTED_KEY, str(find_untested).lower())
         if check_turns is not None:
             approval.set_checks_turns(common, enabled=check_turns and bool(answer.check.strip()))
         for command in filter(None, (answer.check.strip(), answer.setup.strip(), answer.teardown.strip())):
             approval.approve(common, command)  # last, because waiting worktrees go on at once
-    git.read_output(top, "config", "--local", "--replace-all", project.ASKED_KEY, "true")
+    runner.read_git(top, "config", "--local", "--replace-all", project.ASKED_KEY, "true")
     return warnings
 
 

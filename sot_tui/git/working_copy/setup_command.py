@@ -9,12 +9,13 @@ lazy import subprocess
 
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.text import sanitize_line
-from sot_tui.git import git, ignored_files, project, worktrees
+from sot_tui.git import ignored_files, project, repos, worktrees
 from sot_tui.git.confinement.commands import Runner, choose_rights
 from sot_tui.git.shell.commands import prepare_command
 from sot_tui.git.shell.running import COMMANDS_VARIABLE
 from sot_tui.git.working_copy import approval, disposable, environment, isolation, shared_changes
 from sot_tui.git.working_copy.approval import HOW_TO_ANSWER
+from sot_tui.git.working_copy.processes_inside import SETUP_VARIABLE
 
 PENDING_FILE = "sot-tui-not-set-up"
 """An empty file that exists in a worktree's git folder until its set-up has succeeded."""
@@ -39,14 +40,16 @@ def read_approved_command(top: str) -> str:
     """Return the pending command, for a caller that cannot ask the user. Raises RefusedError if it is new."""
     command = read_pending_command(top)
     if command:
-        common = git.find_common_git_folder(top)
+        common = repos.find_common_git_folder(top)
         approval.refuse_unapproved(approval.list_commands(common, setup=command), _HOW_TO_APPROVE)
     return command
 
 
 def ask_for_approval(top: str) -> str:
     """Return the pending command, after asking in this terminal if it is new. Return "" if the user declines."""
-    return approval.ask_in_terminal(git.find_common_git_folder(top), "set-up", lambda: read_pending_command(top)) or ""
+    return (
+        approval.ask_in_terminal(repos.find_common_git_folder(top), "set-up", lambda: read_pending_command(top)) or ""
+    )
 
 
 def run_setup(top: str, command: str, run: Runner, *, asks_shell: bool = True) -> int:
@@ -55,14 +58,14 @@ def run_setup(top: str, command: str, run: Runner, *, asks_shell: bool = True) -
     if copy is None:
         raise RefusedError(f"{top} is no longer a worktree")
     environ = copy.build_environment(os.environ) if asks_shell else copy.adapt_environment(os.environ)
-    environ[git.SETUP_VARIABLE] = "1"
+    environ[SETUP_VARIABLE] = "1"
     cause = isolation.find_shared_install(copy, command, environ)
     if cause:
         raise RefusedError(f"The set-up was refused: {cause}")
     for warning in ignored_files.copy_project_files(ignored_files.find_source_checkout(top), top):
         _print(warning)  # the settings may be newer than the worktree
     _print(f"Setting up: {command}")
-    main = git.find_repository(top).main.path
+    main = repos.find_repository(top).main.path
     with disposable.record_new_files(top), shared_changes.undoing_changes(main, top, _print):
         code = choose_rights(copy).run(*prepare_command(command, environ, top), run, is_setup=True)
     if not code:
@@ -87,7 +90,7 @@ def _report_state(state: str) -> None:
 
 def _set_up_in_terminal(top: str) -> int:
     command = read_pending_command(top)
-    if not approval.is_approved(git.find_common_git_folder(top), command):
+    if not approval.is_approved(repos.find_common_git_folder(top), command):
         _report_state(_ASKING)
         command = ask_for_approval(top)
     code = 0

@@ -20,7 +20,7 @@ from sot_tui.base.json_file import JsonFile, stored_as
 from sot_tui.base.json_values import encode_value
 from sot_tui.base.records import Record
 from sot_tui.base.text import short_hash
-from sot_tui.git import git, side_folders
+from sot_tui.git import repos, side_folders
 from sot_tui.git.working_copy import shared_git
 from sot_tui.git.working_copy.shared_git import SharedPlace, SharedValue, SharedValues
 from sot_tui.git.worktrees import join_names_with_limit
@@ -94,12 +94,12 @@ class _SetupRecord:
 
 
 def _find_record(main: str) -> _SetupRecord:
-    return _SetupRecord(side_folders.get_path(side_folders.SHARED_GIT, git.find_common_git_folder(main)))
+    return _SetupRecord(side_folders.get_path(side_folders.SHARED_GIT, repos.find_common_git_folder(main)))
 
 
 @contextmanager
 def _edit_record(main: str) -> Iterator[_SetupRecord]:
-    record = _SetupRecord(side_folders.create(side_folders.SHARED_GIT, git.find_common_git_folder(main)))
+    record = _SetupRecord(side_folders.create(side_folders.SHARED_GIT, repos.find_common_git_folder(main)))
     with record.file.hold_lock():
         record.load()
         yield record

@@ -14,7 +14,7 @@ from contextlib import suppress
 
 from sot_tui.base.disk import Disk
 from sot_tui.base.records import Record
-from sot_tui.git import git
+from sot_tui.git import repos, runner
 
 _MAX_HOOK_BYTES = 1 << 18
 """A larger file is a compiled program, into which no installer writes a path."""
@@ -49,8 +49,8 @@ SharedValues = dict[SharedPlace, SharedValue]
 def read_values(main: str) -> SharedValues:
     """Read the hooks and settings that apply in the checkout `main`. Raises RefusedError or OSError."""
     values: SharedValues = {}
-    hook_folders = [f"{git.find_common_git_folder(main)}/hooks"]
-    listing = git.read_nul_separated_output(main, "config", "-z", "--list", "--show-origin")
+    hook_folders = [f"{repos.find_common_git_folder(main)}/hooks"]
+    listing = runner.read_git_entries(main, "config", "-z", "--list", "--show-origin")
     files = {origin: os.path.join(main, origin.removeprefix("file:")) for origin in listing[::2]}
     for origin, entry in zip(listing[::2], listing[1::2], strict=True):
         key, _, value = entry.partition("\n")
@@ -60,7 +60,7 @@ def read_values(main: str) -> SharedValues:
             section = key.rpartition(".")[0]
             place = SharedPlace(files[origin], section if "." in section else key)
             earlier_entries = values[place].data if place in values else b""
-            values[place] = SharedValue(earlier_entries + git.join_with_nul([entry]))
+            values[place] = SharedValue(earlier_entries + runner.join_with_nul([entry]))
     for folder in hook_folders:
         _add_hook_files(values, folder, _HOOK_FOLDER_DEPTH)
     return values
@@ -125,10 +125,10 @@ def _parse_settings(value: SharedValue) -> dict[str, list[str]]:
 
 def _write_settings(main: str, file: str, present: dict[str, list[str]], wanted: dict[str, list[str]]) -> None:
     for key in present.keys() - wanted.keys():
-        git.read_output(main, "config", "--file", file, "--unset-all", "--", key)
+        runner.read_git(main, "config", "--file", file, "--unset-all", "--", key)
     for key, texts in wanted.items():
         if texts != present.get(key):
             for position, text in enumerate(texts):
-                git.read_output(
+                runner.read_git(
                     main, "config", "--file", file, "--add" if position else "--replace-all", "--", key, text
                 )

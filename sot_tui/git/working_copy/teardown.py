@@ -4,7 +4,7 @@ import os
 import time
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.git import git, project
+from sot_tui.git import project, repos
 from sot_tui.git.confinement.commands import CommandRights, choose_rights
 from sot_tui.git.merges.context import OutputTail
 from sot_tui.git.shell.commands import prepare_command
@@ -18,7 +18,7 @@ _NOT_APPROVED = f"its teardown command is not approved; {HOW_TO_ANSWER}"
 
 def may_run(top: str, command: str, shown: str = "") -> bool:
     """Return whether a teardown is approved, or is the one that a command has `shown` to its caller."""
-    return command in {"", shown} or approval.is_approved(git.find_common_git_folder(top), command)
+    return command in {"", shown} or approval.is_approved(repos.find_common_git_folder(top), command)
 
 
 def find_blocker(top: str, shown: str = "") -> str:

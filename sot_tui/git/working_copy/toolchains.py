@@ -13,7 +13,7 @@ lazy import yaml
 
 from sot_tui.base.records import Record
 from sot_tui.base.text_encoding import decode_text
-from sot_tui.git import git
+from sot_tui.git import runner
 
 _MAX_MANIFEST_BYTES = 1 << 20
 _TEST_GROUPS = ("dev", "test", "tests", "testing")
@@ -41,7 +41,7 @@ class ProjectFolder(Record):
     def read(self, name: str) -> str:
         """Return a tracked file's text. Return "" if it is not tracked or cannot be read."""
         if self.checkout and name in self.files:
-            blob = git.run(self.checkout, "cat-file", "blob", f"{self.path}/{name}").out
+            blob = runner.run_git(self.checkout, "cat-file", "blob", f"{self.path}/{name}").out
             return decode_text(blob[:_MAX_MANIFEST_BYTES])
         try:
             if name in self.files and os.path.isfile(f"{self.path}/{name}"):
@@ -78,12 +78,12 @@ class ProjectFolder(Record):
 
 def read_project_folder(top: str) -> ProjectFolder:
     """List a checkout's tracked files. Raises RefusedError if git fails."""
-    return ProjectFolder(top, frozenset(git.read_nul_separated_output(top, "ls-files", "-z")))
+    return ProjectFolder(top, frozenset(runner.read_git_entries(top, "ls-files", "-z")))
 
 
 def read_project_tree(top: str, tree: str) -> ProjectFolder:
     """List the files of a tree or a commit. Raises RefusedError if git fails."""
-    files = git.read_nul_separated_output(top, "ls-tree", "-r", "-z", "--name-only", tree)
+    files = runner.read_git_entries(top, "ls-tree", "-r", "-z", "--name-only", tree)
     return ProjectFolder(f"{tree}:.", frozenset(files), checkout=top)
 
 

@@ -11,7 +11,7 @@ from contextlib import suppress
 from sot_tui.base.clock import parse_timestamp
 from sot_tui.base.errors import SotError
 from sot_tui.base.text import short_hash
-from sot_tui.git import git, worktrees
+from sot_tui.git import runner, worktrees
 from sot_tui.git.branches import base_branch, landed, refs
 from sot_tui.git.merges import records as merge_records
 from sot_tui.git.merges.records import MergeRecord
@@ -20,7 +20,7 @@ from sot_tui.git.outcomes.arrival import WorkArrival
 from sot_tui.git.outcomes.current_work import list_committed_files
 from sot_tui.git.outcomes.folder_ids import ensure_folder_id
 from sot_tui.git.outcomes.task_records import Outcome, RecordEditor, TaskRecord, TaskRecords, get_records_path
-from sot_tui.git.timed_process import GitReader
+from sot_tui.git.runner import GitReader
 lazy from sot_tui.comm.home import CommHome
 lazy from sot_tui.migrations.files import BackedUpFiles
 lazy from sot_tui.migrations.unrecorded_tasks import PlannedRun, UnrecordedTasks
@@ -40,7 +40,7 @@ class PastTasks:
         self._tasks = tasks
         self._common = common
         self._now = home.clock.now()
-        self._reader = GitReader(common, git.WRITE_TIMEOUT_S)
+        self._reader = GitReader(common, runner.WRITE_TIMEOUT_S)
         self._editor = RecordEditor(common)
         self._records = self._editor.records
         self._merges = merge_records.read_merge_records(home, common)
@@ -105,7 +105,7 @@ class PastTasks:
             return record.replace(commit=None)
         committer = self._reader.read_output_text("log", "-1", "--no-show-signature", "--format=%ce %P", record.commit)
         email, _, parent = committer.partition(" ")
-        head = parent if email == git.PLACEHOLDER_IDENTITY["GIT_COMMITTER_EMAIL"] else record.commit
+        head = parent if email == runner.PLACEHOLDER_IDENTITY["GIT_COMMITTER_EMAIL"] else record.commit
         origin = record.origin or worktrees.format_worktree_origin(worktrees.WorktreeOrigin(record.target, head))
         turn_refs.keep_commit(self._common, record, record.commit)
         return record.replace(head=head, origin=origin)
@@ -152,7 +152,7 @@ class PastTasks:
             origin=merge.origin or None,
             head=merge.tip,
             commit=merge.tip,
-            tree=git.read_output_or_empty(self._common, "rev-parse", "-q", "--verify", f"{merge.tip}^{{tree}}") or None,
+            tree=runner.read_git_or_empty(self._common, "rev-parse", "-q", "--verify", f"{merge.tip}^{{tree}}") or None,
             files=self._list_files(merge),
             result=merge.new,
             is_own_landing=True,
@@ -163,7 +163,7 @@ class PastTasks:
             return {}
         with suppress(SotError):
             span = f"{merge.start or merge.old}..{merge.tip}"
-            commits = git.read_output(self._common, "rev-list", f"-n{landed.MAX_COMPARED_COMMITS}", span, "--").split()
+            commits = runner.read_git(self._common, "rev-list", f"-n{landed.MAX_COMPARED_COMMITS}", span, "--").split()
             return {path: (at,) for path, at in list_committed_files(self._common, commits).items()}
         return None
 

@@ -5,7 +5,7 @@ import os
 from sot_tui.base.errors import SotError, describe_error
 from sot_tui.fleet.former_names import FINDING_LABEL
 from sot_tui.fleet.moved_projects import describe_move
-from sot_tui.git import git
+from sot_tui.git import repos, runner
 from sot_tui.git.outcomes import way_back
 from sot_tui.git.outcomes.task_records import Outcome, read_task_records
 from sot_tui.git.working_copy import question
@@ -17,7 +17,7 @@ _WORTH_FREEING_BYTES = 1_000_000
 
 def check_project(_: DoctorCheckInputs) -> list[DoctorFinding]:
     """Warn about the project's tasks, and about what its worktrees would lack. It is silent outside a repository."""
-    top = git.read_output_or_empty(".", "rev-parse", "--show-toplevel")
+    top = runner.read_git_or_empty(".", "rev-parse", "--show-toplevel")
     if not top:
         return []
     return [*_check_location(top), *_check_task_records(top), *_check_settings(top)]
@@ -30,8 +30,8 @@ def _check_location(top: str) -> list[DoctorFinding]:
 
 def _check_task_records(top: str) -> list[DoctorFinding]:
     try:
-        records = read_task_records(git.find_common_git_folder(top))
-        ways = way_back.list_ways_back(git.find_repository(top))
+        records = read_task_records(repos.find_common_git_folder(top))
+        ways = way_back.list_ways_back(repos.find_repository(top))
     except SotError as error:
         return [warn("task records", error.message)]
     findings = [warn("task records", records.damage)] if records.damage else []

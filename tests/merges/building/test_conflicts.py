@@ -14,7 +14,7 @@ from sot_tui.git.merges import dry_run, relocking
 from sot_tui.git.merges.plan import MergeOptions
 from sot_tui.git.merges.workbench import Workbench
 from sot_tui.git.reviews.store import ReviewStore
-from sot_tui.git.timed_process import GitReader
+from sot_tui.git.runner import GitReader
 from tests.merges.prepared import catch_stop
 
 pytestmark = pytest.mark.guard

@@ -47,14 +47,14 @@ def test_commits_reverted_on_the_target_count_as_such_until_the_branch_has_the_r
 def test_trial_merge_with_an_old_git_still_tells_conflicts_from_failures(repo, monkeypatch):
     def run(folder, *args, **options):
         return (
-            dry_run.git.GitResult(ok=False, out=b"", error="failed")
+            dry_run.runner.GitResult(ok=False, out=b"", error="failed")
             if broken & {*args}
             else real(folder, *args, **options)
         )
 
-    real = dry_run.git.run
+    real = dry_run.runner.run_git
     broken = {"merge-tree"}
-    monkeypatch.setattr(dry_run.git, "run", run)
+    monkeypatch.setattr(dry_run.runner, "run_git", run)
     assert repo.files(dry_run.compute_trial_merge(str(repo.main), repo.head(), repo.head("b"), ()).tree) == ["a", "b"]
     broken.add("merge-recursive")
     with pytest.raises(RefusedError, match="failed"):

@@ -8,7 +8,7 @@ import pytest
 
 from sot_tui.base import paths
 from sot_tui.base.process_proof import SystemProcessInfo
-from sot_tui.git.timed_process import GitReader
+from sot_tui.git.runner import GitReader
 from tests.merges.queue_driver import (
     KillSwitch,
     build_requests,

@@ -150,7 +150,7 @@ async def test_start_makes_no_second_worktree_after_a_kill(starter):
 async def test_follower_is_stacked_only_on_work_in_its_own_repository(
     starter, tmp_path, monkeypatch, repository, start
 ):
-    monkeypatch.setattr(starting.git, "find_common_git_folder", lambda _: str(tmp_path))
+    monkeypatch.setattr(starting.repos, "find_common_git_folder", lambda _: str(tmp_path))
     verdict = ConditionVerdict(True, repository=f"{tmp_path}/{repository}", base="wt/coupons", stack_on="c1")
     await starter.start(make_task(base="main"), verdict=verdict)
     assert starter.worktrees == [start]

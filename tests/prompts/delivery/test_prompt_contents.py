@@ -10,7 +10,7 @@ from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine.client import CheckAttachments, CompleteWord, PromptTarget
 from sot_tui.engine.prompts import completions
-from sot_tui.git.git import GitResult
+from sot_tui.git.runner import GitResult
 from tests.prompts.prompt_scene import API, SESSION
 
 pytestmark = pytest.mark.guard

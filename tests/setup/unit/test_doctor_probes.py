@@ -95,7 +95,7 @@ def test_unusable_settings_file_or_variable_is_reported(subject, monkeypatch):
     assert "could not be read" in problems(daemon_checks.check_service(subject))
     monkeypatch.setenv("SOT_LOCK_WAIT_SECS", "soon")
     assert "unset SOT_LOCK_WAIT_SECS" in problems(machine_checks.check_settings(subject))
-    monkeypatch.setattr(project_checks.git, "read_output_or_empty", lambda *_: "/project")
+    monkeypatch.setattr(project_checks.runner, "read_git_or_empty", lambda *_: "/project")
     monkeypatch.setattr(project_checks.question, "read_question", refuse)
     assert "its settings are not known" in problems(project_checks.check_project(subject))
 

@@ -3,9 +3,8 @@
 import pytest
 
 from sot_tui.base.errors import UnreadableError
-from sot_tui.git import git
-from sot_tui.git.git_commands.failures import describe_failure
-from sot_tui.git.timed_process import GitReader
+from sot_tui.git import runner
+from sot_tui.git.runner import GitReader, describe_failure
 
 START = """
 git init -qb main shop; git init -q --bare origin; cd shop; git remote add origin ../origin
@@ -38,7 +37,7 @@ FAILURES = {
 def test_error_names_the_cause(sh, tmp_path, failure):
     script, command, cause = FAILURES[failure]
     sh(START + script)
-    assert cause in git.run(str(tmp_path / "shop"), *command.split()).error
+    assert cause in runner.run_git(str(tmp_path / "shop"), *command.split()).error
 
 
 def test_reader_completes_an_error_that_goes_on_in_the_next_line(sh, tmp_path):

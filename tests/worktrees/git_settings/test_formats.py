@@ -3,11 +3,11 @@
 import pytest
 
 from sot_tui.base import about
-from sot_tui.git import git
+from sot_tui.git import runner
 from sot_tui.git.branches.operations import read_operation
 from sot_tui.git.branches.resets import read_resets
 from sot_tui.git.copies import ProjectCopy
-from sot_tui.git.timed_process import GitReader
+from sot_tui.git.runner import GitReader
 from sot_tui.servers.creating import create_copy
 from tests.merges.prepared import raising
 
@@ -52,7 +52,7 @@ def test_reflog_of_an_unchanged_reftable_is_read_once(sh, tmp_path, monkeypatch)
 
 
 def test_git_waits_longer_for_the_lock_that_all_refs_share(tmp_path):
-    assert git.read_output(str(tmp_path), "config", "reftable.lockTimeout") == "5000"
+    assert runner.read_git(str(tmp_path), "config", "reftable.lockTimeout") == "5000"
 
 
 def test_version_names_the_commit_of_a_clone_with_a_reftable(sh, tmp_path):

@@ -5,7 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from sot_tui.git import git
+from sot_tui.git import runner
 
 
 @pytest.fixture
@@ -29,15 +29,15 @@ def test_command_waits_for_a_half_made_worktree(shop, neighbour, monkeypatch, na
     file = neighbour / name
     finished = file.read_text()
     file.write_text(unfinished)
-    monkeypatch.setattr(git, "time", SimpleNamespace(sleep=lambda _: file.write_text(finished)))
-    result = git.run(str(shop.top), *command.split())
+    monkeypatch.setattr(runner, "time", SimpleNamespace(sleep=lambda _: file.write_text(finished)))
+    result = runner.run_git(str(shop.top), *command.split())
     assert result.ok, result.error
 
 
 def test_lasting_damage_is_reported(shop, neighbour, monkeypatch):
     (neighbour / "commondir").write_text("")
     monkeypatch.setattr(time, "sleep", lambda _: None)
-    assert "neighbour/commondir" in git.run(str(shop.top), "worktree", "list").error
+    assert "neighbour/commondir" in runner.run_git(str(shop.top), "worktree", "list").error
 
 
 @pytest.mark.parametrize(
@@ -51,7 +51,7 @@ def test_lasting_damage_is_reported(shop, neighbour, monkeypatch):
 )
 def test_only_the_error_of_a_race_repeats_the_command(shop, monkeypatch, error, is_repeated):
     # These races are too narrow to provoke, so their error is played once.
-    failures = [git.GitResult(False, b"", error)]
-    run_once = git._run_once
-    monkeypatch.setattr(git, "_run_once", lambda *args, **kw: failures.pop() if failures else run_once(*args, **kw))
-    assert git.run(str(shop.top), "worktree", "list").ok is is_repeated
+    failures = [runner.GitResult(False, b"", error)]
+    run_once = runner._run_once
+    monkeypatch.setattr(runner, "_run_once", lambda *args, **kw: failures.pop() if failures else run_once(*args, **kw))
+    assert runner.run_git(str(shop.top), "worktree", "list").ok is is_repeated

@@ -7,8 +7,8 @@ from types import SimpleNamespace
 import pytest
 
 from sot_tui.base.errors import UnreadableError
-from sot_tui.git import timed_process
-from sot_tui.git.timed_process import BackgroundGitRead, GitReader
+from sot_tui.git import runner
+from sot_tui.git.runner import BackgroundGitRead, GitReader
 from tests.planned.stand_ins import git, make_repository
 
 pytestmark = pytest.mark.guard
@@ -20,7 +20,7 @@ def test_git_read_ignores_the_repository_of_a_calling_hook_and_reports_what_goes
     assert GitReader(str(tmp_path), 600).read_output_text("rev-parse", "--git-dir") == ".git"
     with pytest.raises(UnreadableError, match="could not be run"):
         GitReader(f"{tmp_path}/gone").read_output_text("status")
-    monkeypatch.setattr(timed_process.runner, "run_program", lambda *_, **__: (1, b"", b"error: bad object"))
+    monkeypatch.setattr(runner, "run_program", lambda *_, **__: (1, b"", b"error: bad object"))
     with pytest.raises(UnreadableError, match="bad object"):
         GitReader(str(tmp_path)).read_output_text("diff")
 

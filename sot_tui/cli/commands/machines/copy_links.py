@@ -10,7 +10,7 @@ from sot_tui.base.jsonline import get_str
 from sot_tui.base.text import sanitize_line
 from sot_tui.cli.shared.planned.question import ask
 from sot_tui.comm import names
-from sot_tui.git import git
+from sot_tui.git import repos
 from sot_tui.git.merges import plan as plans
 from sot_tui.identity import session_identity
 from sot_tui.servers import links, lost_copies, outcomes
@@ -56,7 +56,7 @@ def _list_open_task_names() -> list[str]:
     """List the current project's open tasks on any server, since the machine may have had another name."""
     project = _find_current_project()
     with suppress(SotError):
-        records = outcomes.list_open_tasks(git.find_common_git_folder(project)) if project else []
+        records = outcomes.list_open_tasks(repos.find_common_git_folder(project)) if project else []
         return [record.name for record in records[-_MAX_TRIED_TASKS:]]
     return []
 

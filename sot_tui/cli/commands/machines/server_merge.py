@@ -21,7 +21,7 @@ from sot_tui.comm.home import get_current_comm_home
 from sot_tui.git.branches import refs
 from sot_tui.git.merges import plan as plans
 from sot_tui.git.merges.context import MergeContext
-from sot_tui.git.timed_process import GitReader
+from sot_tui.git.runner import GitReader
 from sot_tui.servers import gone_branches, sending
 from sot_tui.servers.fetching import FetchedOffer
 from sot_tui.servers.values import Survey, SurveyQuestion

@@ -15,11 +15,11 @@ from sot_tui.cli.shared.caller import identify_caller
 from sot_tui.cli.shared.console import print_result, print_stderr, report_failure, report_usage_error
 from sot_tui.comm import registry
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.git import discard_worktree, git, project, removal, remove_worktree, worktree_journal, worktrees
+from sot_tui.git import discard_worktree, project, removal, remove_worktree, repos, worktree_journal, worktrees
 from sot_tui.git.outcomes import lost_folders, way_back
 from sot_tui.git.pulls import tracking
 from sot_tui.git.working_copy import approval
-from sot_tui.git.worktrees import WorktreeState
+from sot_tui.git.worktrees import Repository, WorktreeState
 from sot_tui.identity import session_identity, user_check
 lazy from sot_tui.cli.shared.disk_space import free_disk_space
 
@@ -77,9 +77,9 @@ def main(argv: list[str]) -> int:
         return report_failure("FAILED: the registry could not be read; nothing was removed")
     cwd = session_identity.get_working_folder()
     try:
-        repo = git.find_repository(cwd)
+        repo = repos.find_repository(cwd)
         unfinished = _discard_unfinished_worktrees(repo, wanted, dry=args.has_option("--dry-run"))
-        repo = git.find_repository(cwd) if unfinished else repo
+        repo = repos.find_repository(cwd) if unfinished else repo
     except SotError as error:
         return report_failure(f"{_PREFIX} {error.message}")
     trees = [
@@ -115,14 +115,14 @@ def _free_disk_space(args: options.ParsedArgs) -> int:
         return report_failure(f"{_PREFIX} {error.message}")
 
 
-def _clean_unlisted_worktree(repo: git.Repository, name: str, args: options.ParsedArgs) -> ExitCode:
+def _clean_unlisted_worktree(repo: Repository, name: str, args: options.ParsedArgs) -> ExitCode:
     """Deal with a name for which git lists no worktree. It may be a task's whose folder was deleted and pruned."""
     try:
         way = None if args.has_option("--discard") else way_back.find_way_back_by_name(name)
         if way:
             _report_lost_folder(name, way, is_named=True)
             return ExitCode.FAILED
-        record = lost_folders.find_lost_task(git.find_common_git_folder(repo.main.path), name)
+        record = lost_folders.find_lost_task(repos.find_common_git_folder(repo.main.path), name)
         if record is None or not args.has_option("--discard"):
             raise RefusedError(f"there is no worktree {name}; `sot-tui worktree-status` lists them")
         if args.has_option("--dry-run"):
@@ -148,12 +148,12 @@ def _suggest_discarding(name: str) -> None:
     print_stderr(f"If you do not want that work: sot-tui worktree-clean --discard {name}")
 
 
-def _list_names(repo: git.Repository, state: WorktreeState) -> set[str]:
+def _list_names(repo: Repository, state: WorktreeState) -> set[str]:
     return {discard_worktree.get_name(repo, state), os.path.basename(state.tree.path), state.tree.path}
 
 
 def _remove_or_keep_worktrees(
-    repo: git.Repository, states: list[WorktreeState], args: options.ParsedArgs, cwd: str
+    repo: Repository, states: list[WorktreeState], args: options.ParsedArgs, cwd: str
 ) -> bool:
     """Remove the named worktrees, or all if none is named, and return whether any of them had to be kept."""
     wanted = args.positionals
@@ -187,13 +187,13 @@ def _remove_or_keep_worktrees(
     return kept_any
 
 
-def _discard_unfinished_worktrees(repo: git.Repository, wanted: Sequence[str], *, dry: bool) -> dict[str, bool]:
+def _discard_unfinished_worktrees(repo: Repository, wanted: Sequence[str], *, dry: bool) -> dict[str, bool]:
     """Delete the leftovers of interrupted worktree creations and removals.
 
     Returns a map from worktree name to whether its leftovers were deleted (or would be, in a dry run).
     """
     outcomes = {}
-    for name in worktree_journal.list_journaled_worktree_names(git.find_common_git_folder(repo.main.path)):
+    for name in worktree_journal.list_journaled_worktree_names(repos.find_common_git_folder(repo.main.path)):
         if wanted and name not in wanted:
             continue
         journal = worktree_journal.WorktreeJournal(repo, name)
@@ -226,13 +226,13 @@ def _can_ask_user() -> bool:
 def _announce_teardown(path: str, command: str) -> None:
     """Ask about a command that is not approved, which the guards let pass only if `_can_ask_user`."""
     if command:
-        if not approval.ask_in_terminal(git.find_common_git_folder(path), "teardown", lambda: command):
+        if not approval.ask_in_terminal(repos.find_common_git_folder(path), "teardown", lambda: command):
             raise RefusedError("its teardown was not run")
         print_stderr(f"Tearing down: {command}")
 
 
 def _remove_worktree_and_branch(
-    repo: git.Repository, state: WorktreeState, terms: removal.RemovalTerms, *, dry: bool
+    repo: Repository, state: WorktreeState, terms: removal.RemovalTerms, *, dry: bool
 ) -> str:
     """Remove a worktree and its branch, unless this is a dry run. Return why it stays, or ""."""
     tree = state.tree
@@ -259,7 +259,7 @@ def _remove_worktree_and_branch(
     return ""
 
 
-def _rehearse_removal(repo: git.Repository, state: WorktreeState, terms: removal.RemovalTerms) -> str:
+def _rehearse_removal(repo: Repository, state: WorktreeState, terms: removal.RemovalTerms) -> str:
     reason = removal.find_reason_to_keep(repo, state, terms)
     if not reason:
         branch = f" and {state.tree.branch}" if state.shortname else ""

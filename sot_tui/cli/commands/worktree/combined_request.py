@@ -9,7 +9,7 @@ from sot_tui.base.text import sanitize_line
 from sot_tui.cli.shared.console import print_result, print_stderr
 from sot_tui.fleet.lifecycle.phases import Phase
 from sot_tui.fleet.lifecycle.status import decide_agent_phase
-from sot_tui.git import git, project
+from sot_tui.git import project, runner
 from sot_tui.git.merges import order, plan as plans, planning
 from sot_tui.git.merges.pending.expectation import list_conflicts_between_requests
 from sot_tui.git.merges.upstream import UpstreamFetcher
@@ -54,7 +54,7 @@ def is_pushed_without_gh(home: CommHome, folder: str, args: ParsedArgs) -> bool:
     """Return whether a task gets a pull request of its own that gh cannot open. It is then sent as a combined one."""
     if args.has_option(*_GITHUB_OPTIONS) or not wants_pull_request(folder, args):
         return False
-    if not git.read_output_or_empty(folder, "remote") or uses_gh(folder):
+    if not runner.read_git_or_empty(folder, "remote") or uses_gh(folder):
         return False
     if args.has_option("--pr"):
         return True

@@ -36,7 +36,7 @@ from sot_tui.fleet.queries.branch_titles import add_titles_to_branches
 from sot_tui.fleet.queries.checkout_agents import list_authors
 from sot_tui.fleet.queries.combined_requests import list_tasks_of_update
 from sot_tui.fleet.roster import get_roster
-from sot_tui.git import git
+from sot_tui.git import runner
 from sot_tui.git.merges import landing, messages, order, plan as plans, planning, wording
 from sot_tui.git.merges.context import MergeContext, MergeFailureReason, MergeResult, MergeStage
 from sot_tui.git.merges.upstream import UpstreamFetcher
@@ -395,7 +395,7 @@ class _MergeCommand:
         present = occupants.list_agent_folders_and_activity(
             self._fleet, self._home.clock.now(), labels.get_display_names_by_key(self._fleet)
         )
-        teardown = git.read_output_or_empty(folder, "config", "sot-tui.teardown").strip()
+        teardown = runner.read_git_or_empty(folder, "config", "sot-tui.teardown").strip()
         consent = RemovalConsent(teardown=teardown)
         into = args.values_by_option_name.get("--into", "")
         plan = planning.plan_merge(

@@ -16,7 +16,7 @@ from sot_tui.fleet.moved_projects import describe_move
 from sot_tui.fleet.queries.accepted_tasks import select_accepted_work
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.user_marks import UserMarks
-from sot_tui.git import git, project
+from sot_tui.git import project, repos
 from sot_tui.git.checks import inputs
 from sot_tui.git.outcomes import way_back
 from sot_tui.git.outcomes.task_records import Outcome
@@ -39,7 +39,7 @@ class ProjectTasks:
         self._home = home
         self._fleet = fleet
         self._args = args
-        self._common = git.find_common_git_folder(session_identity.get_working_folder())
+        self._common = repos.find_common_git_folder(session_identity.get_working_folder())
         self._now = home.clock.now()
 
     def select(self, named: Collection[AgentView]) -> tuple[list[AgentView], list[AgentView]]:

@@ -11,7 +11,7 @@ from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
 from sot_tui.cli.commands.worktree.confirming import Confirmation, list_landing_commands
 from sot_tui.cli.shared.console import print_result, print_stderr, report_failure, write_stdout
-from sot_tui.git import checkout, git, project
+from sot_tui.git import checkout, project, runner
 from sot_tui.git.pulls import description, plan as plans, steps, wording
 from sot_tui.git.pulls.plan import PUSHING_STEPS, PullRequestStep
 from sot_tui.git.pulls.tracking import PullRequestTracker
@@ -116,7 +116,7 @@ def _should_use_pull_request(context: MergeContext, folder: str, args: ParsedArg
     target = args.values_by_option_name.get("--into") or source.base_ref
     if pull:
         return True
-    commit_count = git.read_output_or_empty(folder, "rev-list", "--count", f"{target}..HEAD", "--")
+    commit_count = runner.read_git_or_empty(folder, "rev-list", "--count", f"{target}..HEAD", "--")
     return commit_count not in {"", "0"}
 
 

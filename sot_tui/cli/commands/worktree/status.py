@@ -17,7 +17,7 @@ from sot_tui.fleet.evidence import Moment, is_newly_registered
 from sot_tui.fleet.moved_projects import describe_move
 from sot_tui.fleet.reading.current import read_fleet
 from sot_tui.fleet.roster import get_roster
-from sot_tui.git import git, remove_worktree, worktrees
+from sot_tui.git import remove_worktree, repos, worktrees
 from sot_tui.git.outcomes import way_back
 from sot_tui.git.working_copy import shared_changes
 from sot_tui.identity import session_identity
@@ -40,7 +40,7 @@ def main(argv: list[str]) -> int:
         return report_usage_error(USAGE, f"{_PREFIX} {args.error_including_stray_arguments}")
     cwd = session_identity.get_working_folder()
     try:
-        repo = git.find_repository(cwd)
+        repo = repos.find_repository(cwd)
     except SotError as error:
         return report_failure(f"{_PREFIX} {error.message}")
     home = get_current_comm_home()

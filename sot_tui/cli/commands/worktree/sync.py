@@ -14,7 +14,7 @@ from sot_tui.cli.shared.console import print_result, print_stderr, report_failur
 from sot_tui.client import routes
 from sot_tui.comm import registry
 from sot_tui.comm.home import CommHome, get_current_comm_home
-from sot_tui.git import checkout, git, worktree_state
+from sot_tui.git import checkout, repos, runner, worktree_state
 from sot_tui.git.conflicts import rebasing
 from sot_tui.identity import session_identity
 lazy from sot_tui.git.worktrees import WorktreeState
@@ -62,7 +62,7 @@ def _remind_agents_behind_base(home: CommHome, caller: session_identity.SessionI
     error = session_identity.explain_why_cannot_send(caller)
     if error:
         return report_failure(f"FAILED: {error}; nobody was reminded")
-    repo = git.find_repository(session_identity.get_working_folder())
+    repo = repos.find_repository(session_identity.get_working_folder())
     code = ExitCode.OK
     reminded = 0
     for tree in repo.linked:
@@ -103,7 +103,7 @@ def _format_behind_base_reminder(state: WorktreeState) -> str:
 
 def _merge_base_branch(home: CommHome) -> ExitCode:
     """Merge the base branch into the current worktree."""
-    repo = git.find_repository(session_identity.get_working_folder())
+    repo = repos.find_repository(session_identity.get_working_folder())
     folder = session_identity.find_project(home, os.environ, session_identity.get_working_folder()).folder
     tree = next((linked for linked in repo.linked if os.path.realpath(linked.path) == folder), None)
     if tree is None:
@@ -122,21 +122,21 @@ def _merge_base_branch(home: CommHome) -> ExitCode:
         print_result(f"{tree.branch} is up to date with {state.base}")
         return ExitCode.OK
     # Git would silently overwrite an ignored file.
-    overwritten = git.find_path_merge_would_overwrite(tree.path, state.base_ref.removeprefix("refs/heads/"))
+    overwritten = repos.find_path_merge_would_overwrite(tree.path, state.base_ref.removeprefix("refs/heads/"))
     if overwritten:
         return report_failure(
             f"{_PREFIX} {state.base} would overwrite {overwritten} (not committed); nothing was merged. "
             "Commit or move it first"
         )
-    merged = git.run(
+    merged = runner.run_git(
         tree.path, "-c", "merge.autoStash=false", "merge", "--no-edit", "--quiet", state.base_ref,
-        timeout=git.WRITE_TIMEOUT_S,
+        timeout=runner.WRITE_TIMEOUT_S,
     )  # fmt: skip
     if merged.ok:
         print_result(f"merged {state.base} into {tree.branch}: {state.behind} commit(s)")
         return ExitCode.OK
     if _is_merge_in_progress(tree.path):
-        aborted = git.run(tree.path, "merge", "--abort", timeout=git.WRITE_TIMEOUT_S)
+        aborted = runner.run_git(tree.path, "merge", "--abort", timeout=runner.WRITE_TIMEOUT_S)
         if not aborted.ok:
             print_stderr(
                 f"{_PREFIX} the merge conflicts and could not be undone: {aborted.error}; it is open in {tree.path}"
@@ -159,4 +159,4 @@ def _find_merge_blocker(state: WorktreeState) -> str:
 
 
 def _is_merge_in_progress(path: str) -> bool:
-    return os.path.lexists(f"{git.find_git_folder(path)}/MERGE_HEAD")
+    return os.path.lexists(f"{repos.find_git_folder(path)}/MERGE_HEAD")

@@ -14,7 +14,7 @@ from sot_tui.fleet.planned.agents import TaskAgent
 from sot_tui.fleet.planned.task_list import ListReport
 from sot_tui.fleet.planned.values import PlannedTask
 from sot_tui.fleet.planned.warnings.values import PlanWarning
-from sot_tui.git import git
+from sot_tui.git import runner
 lazy from sot_tui.client.local_engine import LocalEngineClient
 lazy from sot_tui.client.machines.daemon_connection import RemoteDaemonConnection
 lazy from sot_tui.client.machines.stored import RemoteMachine
@@ -67,7 +67,7 @@ class PlanConnection:
 
     def plan(self, fields: Mapping[str, object], **more: object) -> Plan:
         if self._is_sent and self._machine:
-            own_engine = connect_or_start_service(self._home, git.WRITE_TIMEOUT_S)
+            own_engine = connect_or_start_service(self._home, runner.WRITE_TIMEOUT_S)
             reply = own_engine.run_command("plan_tasks", **fields, **more, machine=self._machine.name)
         else:
             reply = self.engine.run_command("plan_tasks", **fields, **more)

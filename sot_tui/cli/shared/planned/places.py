@@ -9,7 +9,7 @@ from sot_tui.cli.commands.machines import remote_spawn, sent_projects
 from sot_tui.cli.shared.console import print_stderr
 from sot_tui.cli.shared.planned import project_question
 from sot_tui.client.machines.daemon_connection import RemoteDaemonConnection
-from sot_tui.git import git
+from sot_tui.git import runner
 from sot_tui.identity import session_identity
 from sot_tui.servers import links, plan_warnings, sending
 lazy from sot_tui.base.options import ParsedArgs
@@ -63,7 +63,7 @@ def _prepare_copy(home: CommHome, connection: PlanConnection, root: str, machine
 def warn_of_clone(home: CommHome, machine: str, plan: Plan, list_file: str) -> list[PlanWarning]:
     """Say what a server's own folder lacks, if it is a clone of the current project."""
     folder = session_identity.get_working_folder()
-    top = git.read_output_or_empty(folder, "rev-parse", "--show-toplevel")
+    top = runner.read_git_or_empty(folder, "rev-parse", "--show-toplevel")
     if not (top and plan.tasks and plan.tasks[0].has_worktree):
         return []
     task = plan.tasks[0]

@@ -11,7 +11,7 @@ from sot_tui.fleet.lifecycle.phases import Cause, Phase
 from sot_tui.fleet.lifecycle.status import get_task_status
 from sot_tui.fleet.planned.warnings import agents as agent_warnings, project as project_warnings
 from sot_tui.fleet.roster import get_roster
-from sot_tui.git import git, project
+from sot_tui.git import project, repos, runner
 from sot_tui.git.branches import start_point
 from sot_tui.git.checks.check import describe_skipped_tests
 from sot_tui.git.checks.inputs import find_unapproved_command
@@ -80,7 +80,7 @@ async def examine_base(
 
 def _read_base(task: PlannedTask, *, is_confined: bool) -> _Base:
     start = start_point.choose_start_point(task.project, task.base, may_fetch=False)
-    repository = git.find_common_git_folder(task.project)
+    repository = repos.find_common_git_folder(task.project)
     settings = project.read_project_settings(task.project)
     base = _Base(start, repository, subject=None, has_check=bool(settings.check), is_confined=is_confined)
     # A set-up alone is tried only where the confinement may break it.
@@ -88,7 +88,7 @@ def _read_base(task: PlannedTask, *, is_confined: bool) -> _Base:
     if not has_command or find_unapproved_command(repository, settings):
         return base
     # The local commit, since the trial's own fetch may move the one from which tasks start.
-    commit = git.read_output_or_empty(task.project, "rev-parse", "-q", "--verify", git.to_full_ref_name(task.base))
+    commit = runner.read_git_or_empty(task.project, "rev-parse", "-q", "--verify", repos.to_full_ref_name(task.base))
     return base.replace(subject=(task.base, commit, settings.check_recipe))
 
 

@@ -9,7 +9,7 @@ from sot_tui.agents.carried_rules import ProjectCopies
 from sot_tui.agents.project_rules import AgentInProject, escape_glob
 from sot_tui.base import paths
 from sot_tui.base.errors import SotError
-from sot_tui.git import git, ignored_files, side_folders, worktrees
+from sot_tui.git import ignored_files, repos, side_folders, worktrees
 from sot_tui.git.reviews.reviewer_run import locate_agent
 lazy from sot_tui.agents.definition import Argv
 lazy from sot_tui.engine.terminals.row import Row
@@ -35,11 +35,11 @@ def _locate(row: Row, options: Argv, environ: Mapping[str, str]) -> AgentInProje
 
 def _find_copies(main: str) -> ProjectCopies:
     try:
-        repo = git.find_repository(main)
+        repo = repos.find_repository(main)
         names = ignored_files.list_files_to_copy(main, ignored_files.list_copy_patterns(main))
     except OSError, SotError:  # then nothing can be copied either
         return ProjectCopies()
-    scratch = escape_glob(side_folders.get_path(side_folders.SCRATCH, git.find_common_git_folder(main)))
+    scratch = escape_glob(side_folders.get_path(side_folders.SCRATCH, repos.find_common_git_folder(main)))
     return ProjectCopies(
         # Installed packages hold no secret of the project's, and are too many for a command line.
         names=tuple(name for name in names if set(name.split("/")).isdisjoint(ignored_files.DEPENDENCY_FOLDERS)),

@@ -7,7 +7,7 @@ import os
 from collections.abc import Sequence
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.git import git
+from sot_tui.git import repos, runner
 from sot_tui.git.merges import locking, moving, wording
 from sot_tui.git.merges.context import MergeContext, MergeResult, MergeStage
 from sot_tui.git.merges.moving import BuiltTask
@@ -25,7 +25,7 @@ def offer_chain(context: MergeContext, chain: Sequence[BuiltTask], old: str, hom
     repository = os.path.realpath(plan.repo.main.path)
     context.begin_stage(MergeStage.LANDING)
     moving.record_merges(context, chain, old)
-    git.read_output(repository, "update-ref", f"{OFFERED_REFS}/{new}", new)
+    runner.read_git(repository, "update-ref", f"{OFFERED_REFS}/{new}", new)
     tasks = tuple(map(_describe_task, chain))
     check = plan.settings.check if all(task.options.check for task in chain) else ""
     _replace_offer(repository, Offer(repository, home, plan.target, old, new, context.home.clock.now(), tasks, check))
@@ -37,7 +37,7 @@ def offer_chain(context: MergeContext, chain: Sequence[BuiltTask], old: str, hom
 def find_offer(folder: str) -> Offer | None:
     """Return the offer of the repository that `folder` is in."""
     stored = offers.read_offers(os.environ)
-    return stored.get(os.path.realpath(git.find_repository(folder).main.path)) if stored else None
+    return stored.get(os.path.realpath(repos.find_repository(folder).main.path)) if stored else None
 
 
 def describe_withdrawal(offer: Offer) -> tuple[str, tuple[tuple[str, str], ...]]:
@@ -61,9 +61,9 @@ def end_offer(repository: str) -> None:
 
 def _replace_offer(repository: str, offer: Offer | None) -> None:
     offers.replace_offer(os.environ, repository, offer)
-    for ref in git.read_output(repository, "for-each-ref", "--format=%(refname)", OFFERED_REFS).split():
+    for ref in runner.read_git(repository, "for-each-ref", "--format=%(refname)", OFFERED_REFS).split():
         if not (offer and ref.endswith(offer.new)):
-            git.read_output(repository, "update-ref", "-d", ref)
+            runner.read_git(repository, "update-ref", "-d", ref)
 
 
 def _describe_task(task: BuiltTask) -> OfferedTask:

@@ -11,11 +11,11 @@ from contextlib import contextmanager
 lazy import shutil
 
 from sot_tui.base.disk import Disk
-from sot_tui.git import git
-from sot_tui.git.git_commands.failures import describe_failure
+from sot_tui.git import runner
 from sot_tui.git.ignored_files import DEPENDENCY_FOLDERS
 from sot_tui.git.merges import hooks, inspection, prompts, wording
 from sot_tui.git.merges.context import CommandExitAndOutput, MergeFailureReason, MergeStoppedError
+from sot_tui.git.runner import describe_failure
 from sot_tui.git.side_folders import delete_path
 from sot_tui.git.untrusted import trees
 lazy from sot_tui.git.merges.plan import MergePlan
@@ -57,7 +57,7 @@ def build_commit_refused_error(
         output = [line.replace(f"{folder}/", "") for line in outcome.output]  # the agent has the files elsewhere
         prompt = prompts.build_failed_hook_prompt(plan, hook, output)
         return MergeStoppedError(MergeFailureReason.REJECTED, f"The {hook} hook refused the commit", prompt, output)
-    if not git.run(folder, "var", "GIT_COMMITTER_IDENT").ok:
+    if not runner.run_git(folder, "var", "GIT_COMMITTER_IDENT").ok:
         message = wording.NO_IDENTITY
     else:
         message = "Git refused: " + describe_failure(outcome.output, f"exit {outcome.code}")
@@ -115,18 +115,18 @@ def _using_targets_hook_files(scratch: ScratchWorktree) -> Iterator[dict[str, st
         return
     restore = ("--literal-pathspecs", "restore", "--worktree", "--ignore-skip-worktree-bits", *_PATHS_ON_STDIN)
     staged = set(scratch.read_git_output("ls-files", "-z").split("\0")).intersection(names)
-    scratch.read_git_output(*restore, f"--source={tip}", stdin_data=git.join_with_nul(names))
+    scratch.read_git_output(*restore, f"--source={tip}", stdin_data=runner.join_with_nul(names))
     # pre-commit and lint-staged would take an unstaged difference away. It is hidden in a copy of the index, so that
     # no later build inherits the mark if this process is killed.
     folder = scratch.working_copy.git_folder
     variables = {"GIT_INDEX_FILE": shutil.copy2(f"{folder}/index", f"{folder}/index-for-hooks")}
     hide = ("update-index", "--assume-unchanged", "-z", "--stdin")
-    git.read_output(scratch.path, *hide, stdin_data=git.join_with_nul(staged), extra_env=variables)
+    runner.read_git(scratch.path, *hide, stdin_data=runner.join_with_nul(staged), extra_env=variables)
     yield variables
     for name in set(names) - staged:
         delete_path(f"{scratch.path}/{name}")
     if staged:
-        scratch.read_git_output(*restore, stdin_data=git.join_with_nul(staged))
+        scratch.read_git_output(*restore, stdin_data=runner.join_with_nul(staged))
 
 
 @contextmanager

@@ -7,7 +7,7 @@ A key that one commit adds and the next takes out is not in that change, so the 
 from collections.abc import Collection
 
 from sot_tui.base.records import Record
-from sot_tui.git import git
+from sot_tui.git import repos, runner
 from sot_tui.git.merges import hooks, inspection
 from sot_tui.git.merges.vetting import hook_runner
 lazy from sot_tui.git.merges.scratch import ScratchWorktree
@@ -74,7 +74,7 @@ def _read_edits(scratch: ScratchWorktree, change: WholeChange) -> HookEdits:
     edited = {path.name for path in inspection.list_changed_paths(scratch.path, change.new, commit)}
     if not edited:
         return HookEdits()
-    shown = edited.intersection(git.list_changed_files(scratch.path, change.old, change.new))
+    shown = edited.intersection(repos.list_changed_files(scratch.path, change.old, change.new))
     # The hook had the target's version of its own files before it, so what it staged of them is not the work.
     return HookEdits(commit, tuple(sorted(shown.difference(hook_runner.select_hook_files(scratch.plan, shown)))))
 
@@ -82,7 +82,7 @@ def _read_edits(scratch: ScratchWorktree, change: WholeChange) -> HookEdits:
 def _read_new_messages(scratch: ScratchWorktree, change: WholeChange) -> list[str]:
     """A merge commit's message is left out, since a hook tells a merge by files that git has only while it merges."""
     log = ("log", "-z", "--reverse", "--no-merges", "--no-show-signature", "--format=%H %B")
-    entries = git.read_nul_separated_output(scratch.path, *log, f"{change.old}..{change.new}", "--")
+    entries = runner.read_git_entries(scratch.path, *log, f"{change.old}..{change.new}", "--")
     messages = (entry.split(" ", 1) for entry in entries)
     return [message.rstrip("\n") for commit, message in messages if commit not in change.judged_messages]
 
@@ -92,10 +92,10 @@ def select_commits_with_withdrawn_lines(folder: str, commits: Collection[str], o
     earlier = [commit for commit in commits if commit != new]
     if not earlier:
         return []
-    kept = {line for line in git.read_output(folder, *_PATCH, old, new).split("\n") if line.startswith("+")}
+    kept = {line for line in runner.read_git(folder, *_PATCH, old, new).split("\n") if line.startswith("+")}
     listing = "".join(f"{commit}\n" for commit in earlier).encode()
     # Git prints each commit's id before its patch. In a merge, `++` marks the lines that neither parent has.
-    patches = git.read_output(folder, *_PATCH, "--cc", "--stdin", stdin_data=listing)
+    patches = runner.read_git(folder, *_PATCH, "--cc", "--stdin", stdin_data=listing)
     found = []
     commit = ""
     mark = "+"
@@ -121,7 +121,7 @@ def commit_edits(scratch: ScratchWorktree, change: WholeChange, edits: HookEdits
     """With `change.new` checked out, amend it with a hook's edits or commit them on top. Raises MergeStoppedError."""
     restore = ("restore", "--staged", "--worktree", f"--source={edits.commit}")
     paths = ("--pathspec-from-file=-", "--pathspec-file-nul")
-    scratch.read_git_output("--literal-pathspecs", *restore, *paths, stdin_data=git.join_with_nul(edits.names))
+    scratch.read_git_output("--literal-pathspecs", *restore, *paths, stdin_data=runner.join_with_nul(edits.names))
     subject = _TYPED_EDITS_SUBJECT if hooks.COMMIT_MESSAGE in change.hook_names else _EDITS_SUBJECT
     options = ("--amend", "--no-edit", "--cleanup=verbatim") if amends else (f"--message={subject}",)
     hook_runner.run_or_raise(scratch, (), "commit", "--quiet", *options)

@@ -8,7 +8,7 @@ from collections.abc import Collection, Iterable, Sequence
 
 from sot_tui.base import paths
 from sot_tui.base.records import Record
-from sot_tui.git import git, ignored_files
+from sot_tui.git import ignored_files, repos, runner
 from sot_tui.git.untrusted import trees
 from sot_tui.git.working_copy import disposable, question
 
@@ -41,7 +41,7 @@ def find_private_files_in_commits(
     """As `find_private_files`, for all that these commits write. A merge writes what none of its parents has."""
     options = ("--stdin", "-r", "-z", "-c", "--raw", "--root", "--no-abbrev", "--no-commit-id")
     stdin = "".join(f"{commit}\n" for commit in commits).encode()
-    fields = git.read_output(source, "diff-tree", *options, stdin_data=stdin).split("\0")
+    fields = runner.read_git(source, "diff-tree", *options, stdin_data=stdin).split("\0")
     files = []
     for record, name in zip(fields[::2], fields[1::2], strict=False):
         # The record has one colon for each parent. Then come the modes, the ids and the statuses, parents first.
@@ -54,7 +54,7 @@ def find_private_files_in_commits(
 
 def _find_copies(source: str, checkout: str, onto: str, files: Sequence[WrittenFile]) -> list[PrivateFile]:
     """`.gitignore` is not asked, since the work may have changed it."""
-    copied = disposable.list_copied_names(git.find_git_folder(source))
+    copied = disposable.list_copied_names(repos.find_git_folder(source))
     new_names = [file.name for file in files if file.is_new]
     # The worktree's record lacks a file that its agent has copied itself, or that came with another task's commits.
     if source != checkout and any(os.path.lexists(f"{checkout}/{name}") for name in set(new_names) - copied):
@@ -77,7 +77,7 @@ def _hash_local_settings(checkout: str, names: Collection[str]) -> dict[str, str
     filled = [
         name for name in settings if os.path.isfile(f"{checkout}/{name}") and os.path.getsize(f"{checkout}/{name}")
     ]
-    ids = git.read_output(checkout, "hash-object", "--", *filled).split() if filled else []
+    ids = runner.read_git(checkout, "hash-object", "--", *filled).split() if filled else []
     return dict(zip(ids, filled, strict=True))
 
 

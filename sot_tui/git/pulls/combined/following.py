@@ -12,7 +12,7 @@ from sot_tui.agents.occupant import AgentOrShellInFolder, find_turn_mark
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.plurals import pluralize
 from sot_tui.base.text import sanitize_line
-from sot_tui.git import git
+from sot_tui.git import repos, runner
 from sot_tui.git.branches import landed, refs, stacked
 from sot_tui.git.branches.start_point import FETCH_TIMEOUT_S
 from sot_tui.git.merges import locking, plan as plans, planning, steps, upstream
@@ -30,7 +30,7 @@ from sot_tui.git.pulls.values import (
     ReturnedTask,
 )
 from sot_tui.git.remove_worktree import RemovalConsent
-from sot_tui.git.timed_process import GitReader
+from sot_tui.git.runner import GitReader
 from sot_tui.git.worktrees import join_names_with_limit
 lazy from sot_tui.git.merges.context import MergeContext
 
@@ -55,19 +55,19 @@ def is_merged(request: CombinedRequest, pull: PullRequest | None) -> bool:
 
 
 def _read_upstream_head(request: CombinedRequest) -> str:
-    return git.read_output(request.repository, "rev-parse", "--verify", f"{request.upstream_ref}^{{commit}}")
+    return runner.read_git(request.repository, "rev-parse", "--verify", f"{request.upstream_ref}^{{commit}}")
 
 
 def _read_last_tip(request: CombinedRequest) -> str | None:
     ref = _name_tracking_ref(request)
-    return git.read_output_or_empty(request.repository, "rev-parse", "-q", "--verify", ref) or None
+    return runner.read_git_or_empty(request.repository, "rev-parse", "-q", "--verify", ref) or None
 
 
 def _find_merge_commit_on_github(request: CombinedRequest, pull: PullRequest | None) -> str | None:
     """Return GitHub's merge commit, once it has been fetched."""
     if pull is None or pull.state != MERGED or not pull.merge_commit.isalnum():
         return None
-    is_fetched = git.is_known_ancestor(request.repository, pull.merge_commit, request.upstream_ref)
+    is_fetched = repos.is_known_ancestor(request.repository, pull.merge_commit, request.upstream_ref)
     return pull.merge_commit if is_fetched else None
 
 
@@ -77,7 +77,7 @@ def _fetch_branch_or_find_it_gone(request: CombinedRequest) -> bool:
     if not upstream.fetch_or_explain(request.repository, request.remote, _name_tracking_ref(request)):
         return False
     try:
-        url = git.read_output(request.repository, "remote", "get-url", "--push", "--", request.remote)
+        url = runner.read_git(request.repository, "remote", "get-url", "--push", "--", request.remote)
         return refs.HEADS + request.branch not in push.list_remote_refs(request.repository, url, FETCH_TIMEOUT_S)
     except RefusedError:
         return False
@@ -89,14 +89,14 @@ def _name_tracking_ref(request: CombinedRequest) -> str:
 
 def keep_sent_commit(request: CombinedRequest) -> None:
     """Keep git from pruning the commit that was pushed, which no branch has once a colleague has rebased it."""
-    git.read_output(request.repository, "update-ref", f"{_SENT_REFS}/{request.branch}", request.commit)
+    runner.read_git(request.repository, "update-ref", f"{_SENT_REFS}/{request.branch}", request.commit)
 
 
 def _forget_request(
     cache: PullRequestCache, common: str, request: CombinedRequest, returned: Sequence[ReturnedTask] = ()
 ) -> None:
     cache.forget_combined_request(common, request.branch, returned)
-    git.run(common, "update-ref", "-d", f"{_SENT_REFS}/{request.branch}")
+    runner.run_git(common, "update-ref", "-d", f"{_SENT_REFS}/{request.branch}")
 
 
 def follow_request(context: MergeContext, common: str, request: CombinedRequest) -> RequestEnd | None:
@@ -224,7 +224,7 @@ def describe_withdrawal(request: CombinedRequest) -> tuple[str, list[tuple[str, 
 def withdraw_request(context: MergeContext, request: CombinedRequest) -> RequestEnd:
     """Stop waiting for a request. Nothing changes on the forge. Raises SotError or OSError."""
     cache = PullRequestCache(context.home, os.environ)
-    common = git.find_common_git_folder(request.repository)
+    common = repos.find_common_git_folder(request.repository)
     fetch_upstream(request)
     with locking.lock_repository(context, common):
         if _has_landed_for_certain(request, cache.read().get_pull(common, request.number)):

@@ -6,7 +6,7 @@ from typing import NamedTuple
 from sot_tui.base.errors import SotError
 from sot_tui.base.records import Record
 from sot_tui.base.text import short_hash
-from sot_tui.git import gh, git
+from sot_tui.git import gh, runner
 from sot_tui.git.merges import wording
 from sot_tui.git.pulls import push, query, remotes
 from sot_tui.git.worktrees import join_names_with_limit
@@ -123,7 +123,7 @@ def _find_destination(plan: MergePlan, existing: CombinedRequest | None) -> Dest
     name = existing.remote if existing else ""
     if not uses_gh(folder):
         name = name or plan.config.get("remote.pushdefault") or plan.upstream.remote
-        return Destination(name, git.read_output(folder, "remote", "get-url", "--push", "--", name))
+        return Destination(name, runner.read_git(folder, "remote", "get-url", "--push", "--", name))
     layout = remotes.read_repository_remotes(folder)
     remote = next((remote for remote in layout.remotes if remote.name == name), None)
     if remote is None:

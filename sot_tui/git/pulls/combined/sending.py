@@ -11,7 +11,7 @@ from sot_tui.agents.occupant import AgentOrShellInFolder, find_turn_mark
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.records import Record
-from sot_tui.git import gh, git
+from sot_tui.git import gh, runner
 from sot_tui.git.merges import landing, locking, wording
 from sot_tui.git.merges.context import MergeContext, MergeFailureReason, MergeResult, MergeStage, MergeStoppedError
 from sot_tui.git.merges.landing import MergeTask
@@ -226,5 +226,5 @@ def _build_task(task: BuiltTask, occupants: Sequence[AgentOrShellInFolder]) -> C
 
 def _has_same_content(old: CombinedRequest, new: CombinedRequest) -> bool:
     """Return whether the same work was built again, with the same result."""
-    trees = git.read_output(old.repository, "rev-parse", f"{old.commit}^{{tree}}", f"{new.commit}^{{tree}}").split()
+    trees = runner.read_git(old.repository, "rev-parse", f"{old.commit}^{{tree}}", f"{new.commit}^{{tree}}").split()
     return trees[0] == trees[1] and {task.head for task in old.tasks} == {task.head for task in new.tasks}

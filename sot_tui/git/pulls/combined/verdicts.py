@@ -1,7 +1,7 @@
 """Decides for each task of a combined pull request whether the upstream has its work."""
 
 from sot_tui.base.records import Record
-from sot_tui.git import git
+from sot_tui.git import runner
 from sot_tui.git.branches import landed
 from sot_tui.git.pulls.arrival import SentChange
 lazy from sot_tui.git.pulls.values import CombinedRequest, CombinedTask
@@ -52,16 +52,16 @@ class UpstreamSearch:
         """Return what a task has put into the request, or None if it had no work."""
         request = self._request
         trailer = f"--grep=^{landed.SQUASH_TRAILER}{task.head}$"
-        own = git.read_output(self._folder, "rev-list", "-n1", "--first-parent", trailer, request.commit, "--")
+        own = runner.read_git(self._folder, "rev-list", "-n1", "--first-parent", trailer, request.commit, "--")
         if own:
             return SentChange(self._folder, f"{own}^", own, request.commit)
         if not task.commits:
             return None
         # It has no commit there if an earlier task has made the same change.
-        fork = git.read_output(self._folder, "merge-base", task.head, request.commit)
+        fork = runner.read_git(self._folder, "merge-base", task.head, request.commit)
         return SentChange(self._folder, fork, task.head, request.commit)
 
     def _list_commits_to_files(self, change: SentChange, paths: list[str]) -> list[str]:
         since = f"{change.before}..{self._head}"
         args = ("--literal-pathspecs", "rev-list", "--first-parent", "--reverse", since, "--", *paths)
-        return git.read_output(self._folder, *args).split()[:_MAX_EARLIER_COMMITS]
+        return runner.read_git(self._folder, *args).split()[:_MAX_EARLIER_COMMITS]
