@@ -26,7 +26,7 @@ from sot_tui.base.clock import format_timestamp
 from sot_tui.comm import registry
 from sot_tui.engine.checks.store import CheckRecord, StoredChecks
 from sot_tui.fleet.checks.check_file import open_check_file
-from sot_tui.git.checks.check import CheckState, WorkCheck
+from sot_tui.git.checks.results import CheckState, WorkCheck
 
 _SIZE = (120, 40)
 _LINES = 60

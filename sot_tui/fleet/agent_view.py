@@ -33,8 +33,8 @@ lazy from sot_tui.fleet.planned.values import PlannedTask
 lazy from sot_tui.fleet.values.attention import AgentStateWhenSnoozed
 lazy from sot_tui.fleet.values.prompts import PromptQueue
 lazy from sot_tui.fleet.values.registry import RegistryEntry
-lazy from sot_tui.git.checks.check import WorkCheck
-lazy from sot_tui.git.decisions.decisions import Decision
+lazy from sot_tui.git.checks.results import WorkCheck
+lazy from sot_tui.git.decisions.values import Decision
 lazy from sot_tui.git.pulls.values import PullRequestStatus
 
 OWN_TIMER_SECS = 240.0

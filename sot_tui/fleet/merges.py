@@ -6,7 +6,7 @@ from enum import Enum
 from sot_tui.agents.sessions.turn_mark import TurnMark
 from sot_tui.base.json_values import json_keys, none_as_zero
 from sot_tui.base.records import Record
-from sot_tui.git.checks.check import WorkCheck
+from sot_tui.git.checks.results import WorkCheck
 
 UNDOING = "Undoing"
 """Begins the text of a merge while it is being undone. That is only published, and never stored."""

@@ -26,8 +26,8 @@ from sot_tui.fleet.status.unmerged import find_unmerged_work
 from sot_tui.fleet.terminals import ACTIVE_PHASES, classify_terminal_program, get_terminal_program_name
 from sot_tui.fleet.values.registry import RegistryReadStatus
 from sot_tui.fleet.values.states import State
-from sot_tui.git.checks.check import CheckState, WorkCheck
-from sot_tui.git.decisions.decisions import Decision
+from sot_tui.git.checks.results import CheckState, WorkCheck
+from sot_tui.git.decisions.values import Decision
 lazy from sot_tui.fleet.agent_view import AgentView
 lazy from sot_tui.fleet.user_marks import AgentAnnotations, UserMarks
 lazy from sot_tui.fleet.values.fleet import Fleet

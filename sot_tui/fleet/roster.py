@@ -24,7 +24,7 @@ lazy from sot_tui.fleet.values.fleet import Fleet
 lazy from sot_tui.fleet.values.mail import PeerQuestion
 lazy from sot_tui.fleet.values.requests import PendingAgentRequest
 lazy from sot_tui.fleet.values.terminals import RowSnapshot
-lazy from sot_tui.git.checks.check import WorkCheck
+lazy from sot_tui.git.checks.results import WorkCheck
 
 # The fleet's "busy" fields change often and its "quiet" ones seldom. While the quiet ones stay, shortcuts apply.
 _BUSY_FIELDS = ("rows", "sessions", "mail", "turns")

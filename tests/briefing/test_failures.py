@@ -3,8 +3,8 @@
 import pytest
 
 from sot_tui.fleet.checks.morning import add_merge_order
-from sot_tui.git.checks.check import WorkCheck, WorkDoubts
 from sot_tui.git.checks.output import excerpt_failure
+from sot_tui.git.checks.results import WorkCheck, WorkDoubts
 from sot_tui.git.working_copy import question
 from sot_tui.git.working_copy.values import ProjectRecipe
 from tests.compat.release_2d6cb4a import install_task_agent

@@ -13,7 +13,7 @@ from sot_tui.fleet.checks.wording import explain_check
 from sot_tui.fleet.lifecycle.phases import Cause, Phase
 from sot_tui.fleet.status.attention import get_reason_agent_needs_user
 from sot_tui.fleet.values.states import State
-from sot_tui.git.checks.check import CheckState, TurnEnd, WorkDoubts
+from sot_tui.git.checks.results import CheckState, TurnEnd, WorkDoubts
 from sot_tui.wake.prompt import WAKE_LINE
 from tests.lifecycle.test_waits import ENTRY, make_night, read
 from tests.planned.stand_ins import NOW, STARTED, make_agent

@@ -10,7 +10,7 @@ from sot_tui.agents.report import DONE
 from sot_tui.engine.client import MergePreviews, PlanTasks, PreviewMerges
 from sot_tui.fleet.lifecycle.records import StartedTask
 from sot_tui.fleet.values.states import State
-from sot_tui.git.checks.check import TurnEnd
+from sot_tui.git.checks.results import TurnEnd
 from sot_tui.screens.planned.corrections import list_modes
 from sot_tui.screens.planned.plan_dialog import PlanDialog
 from sot_tui.screens.window_state import DashboardState

@@ -18,7 +18,7 @@ from sot_tui.fleet.checks.morning import LONG_ABSENCE_SECS
 from sot_tui.fleet.merges import MergedTask, MergeQueueEntry, MergeState
 from sot_tui.fleet.values.attention import Absence
 from sot_tui.fleet.values.fleet import Fleet
-from sot_tui.git.checks.check import CheckState, TurnEnd, WorkCheck
+from sot_tui.git.checks.results import CheckState, TurnEnd, WorkCheck
 from sot_tui.git.outcomes.folder_ids import make_id
 from sot_tui.git.outcomes.task_records import Outcome, TaskRecord, edit_task_records
 from tests.planned.stand_ins import (

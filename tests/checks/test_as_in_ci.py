@@ -7,7 +7,7 @@ import pytest
 
 from sot_tui.base import paths
 from sot_tui.fleet.checks.wording import check_as_json, describe_check_in_full
-from sot_tui.git.checks.check import CheckState
+from sot_tui.git.checks.results import CheckState
 from sot_tui.git.working_copy import question
 from sot_tui.git.working_copy.databases import describe_shared_database
 

@@ -9,8 +9,8 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.fleet.checks.wording import check_as_json, describe_check, explain_check, needs_a_look
 from sot_tui.git.checks import changed_tests, hunks
 from sot_tui.git.checks.changed_tests import CheckFiles
-from sot_tui.git.checks.check import CheckState
 from sot_tui.git.checks.output import list_failed_tests
+from sot_tui.git.checks.results import CheckState
 from tests.checks.workshop import make_plan
 from tests.planned.stand_ins import commit, git, make_repository
 from tests.support.programs import QUOTED_PYTHON

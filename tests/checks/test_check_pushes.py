@@ -13,7 +13,7 @@ from sot_tui.fleet.values.engine import ServiceFailure
 from sot_tui.fleet.values.prompts import Continuation, PromptQueue
 from sot_tui.fleet.values.registry import RegistryEntry
 from sot_tui.fleet.values.states import State
-from sot_tui.git.checks.check import TurnEnd
+from sot_tui.git.checks.results import TurnEnd
 from sot_tui.notify.engine_pushes import PushQueueState
 from sot_tui.notify.unhooked_needs import build_pushes_for_waiting_agents, list_checked_sessions
 from tests.planned.stand_ins import (

@@ -17,7 +17,7 @@ from sot_tui.engine.client import ReadCheckOutput, RunCheck
 from sot_tui.engine.comm.home_scan import MessageFolderScanner
 from sot_tui.engine.jobs.worker_process import WorkerDiedError
 from sot_tui.engine.service_supervisor import cancel_and_wait
-from sot_tui.git.checks.check import CheckState, WorkCheck
+from sot_tui.git.checks.results import CheckState, WorkCheck
 from tests.checks.without_workers import (
     AFTER_TURN,
     CHECKING,

@@ -8,7 +8,7 @@ from sot_tui.fleet.checks.turn_end import read_turn_end
 from sot_tui.fleet.checks.wording import describe_check, explain_check
 from sot_tui.fleet.lifecycle.status import get_task_status, list_passed_tasks
 from sot_tui.fleet.turns.last_turn import get_turn
-from sot_tui.git.checks.check import BaseTestResult, Hunk, PassEvidence, TurnEnd, UntestedSearch, WorkDoubts
+from sot_tui.git.checks.results import BaseTestResult, Hunk, PassEvidence, TurnEnd, UntestedSearch, WorkDoubts
 from tests.planned.stand_ins import (
     EXITED,
     FAILS,

@@ -15,7 +15,7 @@ from sot_tui.engine.checks.store import CheckRecord, CheckStore
 from sot_tui.engine.checks.tries import decide_next_try
 from sot_tui.engine.client import ReadCheckOutput, RemovePrompt, RunCheck, StopTries
 from sot_tui.fleet.values.prompts import PromptQueue, QueuedPrompt
-from sot_tui.git.checks.check import CheckState, WorkCheck
+from sot_tui.git.checks.results import CheckState, WorkCheck
 from sot_tui.git.checks.run import TurnCheck
 from sot_tui.git.checks.values import CheckDetails
 from sot_tui.git.merges.context import MergeContext

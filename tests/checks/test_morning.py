@@ -9,7 +9,7 @@ from sot_tui.fleet.checks import morning
 from sot_tui.fleet.merges import MergedTask, MergeQueueEntry, MergeState
 from sot_tui.fleet.values.attention import Absence
 from sot_tui.fleet.values.fleet import Fleet
-from sot_tui.git.checks.check import WorkCheck
+from sot_tui.git.checks.results import WorkCheck
 from sot_tui.screens.checks.pauses import InputPauses
 from tests.checks.test_tries import heard, start_task
 from tests.checks.workshop import wait_for_check

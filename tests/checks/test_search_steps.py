@@ -10,7 +10,7 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.engine.checks import jobs
 from sot_tui.git.checks import run, untested
 from sot_tui.git.checks.changed_tests import CheckFiles
-from sot_tui.git.checks.check import CheckState, Hunk, PassEvidence, UntestedSearch, WorkCheck, WorkDoubts
+from sot_tui.git.checks.results import CheckState, Hunk, PassEvidence, UntestedSearch, WorkCheck, WorkDoubts
 from sot_tui.git.checks.values import CheckDetails, CheckInputs
 from tests.checks.without_workers import CHECKING, MERGE, NEXT_TURN, PASSED, checks
 from tests.checks.workshop import make_plan, stop

@@ -4,7 +4,7 @@ import pytest
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.git import changes, new_worktree
-from sot_tui.git.checks.check import CheckState
+from sot_tui.git.checks.results import CheckState
 from sot_tui.git.conflict_forecast import ConflictForecaster
 from tests.merges.queue_driver import enqueue, states, wait_for_batch
 from tests.support.sweeps import sweep

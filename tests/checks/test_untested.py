@@ -4,7 +4,7 @@ import pytest
 
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.fleet.checks.wording import describe_check_in_full, needs_a_look
-from sot_tui.git.checks.check import UntestedSearch
+from sot_tui.git.checks.results import UntestedSearch
 from sot_tui.git.checks.untested import advance_search
 from sot_tui.git.merges.context import MergeContext
 from tests.checks.test_check_service import read_listed_check

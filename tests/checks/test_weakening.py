@@ -7,7 +7,7 @@ import pytest
 
 from sot_tui.cli.commands.worktree import merge_selection
 from sot_tui.fleet.checks.wording import describe_check, explain_check
-from sot_tui.git.checks.check import WorkDoubts
+from sot_tui.git.checks.results import WorkDoubts
 from sot_tui.git.checks.weakening import find_weakened_files
 from tests.planned.stand_ins import commit, make_repository
 from tests.support.screens.fleets import NOW

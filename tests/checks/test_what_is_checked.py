@@ -9,8 +9,8 @@ import pytest
 from sot_tui.base.errors import RefusedError
 from sot_tui.git.checks import inputs, output, run
 from sot_tui.git.checks.base import try_base
-from sot_tui.git.checks.check import BaseTestResult, CheckState, PassEvidence
 from sot_tui.git.checks.output import pick_failure_line
+from sot_tui.git.checks.results import BaseTestResult, CheckState, PassEvidence
 from sot_tui.git.checks.steps import keep_only_tests
 from sot_tui.git.checks.stray_files import list_main_checkout_changes
 from sot_tui.git.checks.values import CheckDetails, CheckInputs

@@ -5,7 +5,7 @@ import pytest
 from sot_tui.fleet.checks.wording import describe_check
 from sot_tui.git.checks import totals
 from sot_tui.git.checks.base import try_base
-from sot_tui.git.checks.check import NO_TESTS, CheckState
+from sot_tui.git.checks.results import NO_TESTS, CheckState
 from sot_tui.git.merges import checking
 from sot_tui.git.project import split_output_into_lines
 

@@ -12,7 +12,7 @@ from sot_tui.engine.checks.store import CheckStore
 from sot_tui.engine.sessions.session_watch import create_session_watcher
 from sot_tui.fleet.checks.check_file import read_checks
 from sot_tui.fleet.merges import MergeQueueEntry
-from sot_tui.git.checks.check import CheckState, WorkCheck
+from sot_tui.git.checks.results import CheckState, WorkCheck
 from sot_tui.git.checks.values import CheckDetails, CheckInputs, CheckReport
 from tests.planned.stand_ins import AGENT, FINISHED, FOLDER, REPOSITORY, make_fleet, with_numbered_turns
 from tests.support.simulated_engine import settle

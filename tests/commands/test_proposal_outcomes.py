@@ -3,7 +3,7 @@
 from sot_tui.fleet.planned.conditions import AT, StartCondition
 from sot_tui.fleet.planned.proposal_outcomes import describe_outcome
 from sot_tui.fleet.planned.proposals import Proposal, ProposedTask
-from sot_tui.git.checks.check import CheckState, TurnEnd
+from sot_tui.git.checks.results import CheckState, TurnEnd
 from tests.lifecycle.test_waits import FOLLOWS, make_night, plan
 from tests.planned.stand_ins import NOW, REPOSITORY
 

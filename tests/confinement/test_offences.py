@@ -14,7 +14,7 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.git import new_worktree
 from sot_tui.git.checks.base import try_base
-from sot_tui.git.checks.check import CheckState
+from sot_tui.git.checks.results import CheckState
 from sot_tui.git.confinement import bubblewrap, marks
 from sot_tui.git.merges.context import MergeContext
 from sot_tui.git.working_copy import setup_command, teardown

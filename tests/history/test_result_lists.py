@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import pytest
 
 from sot_tui.engine import client as commands
-from sot_tui.git.decisions.decisions import Decision
+from sot_tui.git.decisions.values import Decision
 from sot_tui.screens.history import finished
 from sot_tui.screens.history.conversations import ConversationHistoryScreen
 from sot_tui.screens.widgets.lines import LineList

@@ -27,7 +27,7 @@ from sot_tui.fleet.planned.task_file import RUNNING, StoredTask
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import get_reason_agent_needs_user
 from sot_tui.git import checkout
-from sot_tui.git.checks.check import TurnEnd
+from sot_tui.git.checks.results import TurnEnd
 from sot_tui.git.decisions import guard
 from sot_tui.git.decisions.decision_file import read_decisions
 from tests.planned.stand_ins import (

@@ -3,8 +3,8 @@
 import pytest
 
 from sot_tui.fleet.lifecycle.phases import Cause
-from sot_tui.git.checks.check import CheckState, WorkDoubts
-from sot_tui.git.decisions.decisions import DecidedWork, Decision
+from sot_tui.git.checks.results import CheckState, WorkDoubts
+from sot_tui.git.decisions.values import DecidedWork, Decision
 from tests.lifecycle.test_while_checking import PLANNED, read_status
 from tests.planned.stand_ins import CHECKING, NOW, STARTED, make_fleet
 

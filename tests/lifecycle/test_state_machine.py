@@ -23,8 +23,8 @@ from sot_tui.fleet.values.prompts import PromptQueue, QueuedPrompt
 from sot_tui.fleet.values.registry import RegistryEntry
 from sot_tui.fleet.values.states import State
 from sot_tui.fleet.values.terminals import RowSnapshot
-from sot_tui.git.checks.check import CheckState, TurnEnd, WorkCheck, WorkDoubts
-from sot_tui.git.decisions.decisions import Decision
+from sot_tui.git.checks.results import CheckState, TurnEnd, WorkCheck, WorkDoubts
+from sot_tui.git.decisions.values import Decision
 
 START = 1_800_000_000.0
 USERS_STEPS = {Step.START, Step.ANSWER, Step.CONTINUE, Step.SEND_BACK, Step.REVIEW, Step.LAND}

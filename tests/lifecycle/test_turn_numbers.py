@@ -24,7 +24,7 @@ from sot_tui.fleet.terminals import ENDED_BY_USER
 from sot_tui.fleet.turns.last_turn import has_gone_on
 from sot_tui.fleet.turns.turn_file import read_turns
 from sot_tui.fleet.turns.values import TurnState
-from sot_tui.git.decisions.decisions import Decision
+from sot_tui.git.decisions.values import Decision
 from sot_tui.git.pulls.values import CombinedRequestPart, PullRequestStatus, ReturnedTask
 from tests.planned.stand_ins import (
     AGENT,

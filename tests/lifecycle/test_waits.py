@@ -29,7 +29,7 @@ from sot_tui.fleet.values.prompts import PromptQueue, QueuedPrompt
 from sot_tui.fleet.values.registry import RegistryEntry
 from sot_tui.fleet.values.requests import MAIL, PendingAgentRequest
 from sot_tui.fleet.values.states import State
-from sot_tui.git.checks.check import CheckState, TurnEnd, WorkDoubts
+from sot_tui.git.checks.results import CheckState, TurnEnd, WorkDoubts
 from tests.planned.stand_ins import AGENT, FOLDER, NOW, PASS, REPOSITORY, ROW, UNCHECKED, make_fleet, make_task
 
 LIST = identify_list(make_task())

@@ -4,8 +4,8 @@ import pytest
 
 from sot_tui.fleet.lifecycle.phases import Cause, Phase
 from sot_tui.fleet.lifecycle.records import MissingFolder
-from sot_tui.git.checks.check import CheckState
-from sot_tui.git.decisions.decisions import Decision
+from sot_tui.git.checks.results import CheckState
+from sot_tui.git.decisions.values import Decision
 from sot_tui.git.merges.pending.offers import Offer, OfferedTask
 from sot_tui.git.pulls.values import CLOSED, MERGED, OPEN, PullRequest, PullRequestStatus
 from tests.lifecycle.test_while_checking import PLANNED, read_status

@@ -12,7 +12,7 @@ from sot_tui.fleet.lifecycle.phases import Cause, Phase, Step
 from sot_tui.fleet.lifecycle.records import StartedTask
 from sot_tui.fleet.lifecycle.status import get_task_status
 from sot_tui.fleet.roster import get_roster
-from sot_tui.git.checks.check import CheckState, TurnEnd
+from sot_tui.git.checks.results import CheckState, TurnEnd
 from tests.planned.stand_ins import AGENT, CHECKING, FOLDER, NOW, PASS, engine, make_fleet
 from tests.support.simulated_engine import settle
 

@@ -31,7 +31,7 @@ from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus
 from sot_tui.engine.terminals.row import TerminalPhase, TerminalRequestRefused
 from sot_tui.fleet.queue_file import AGENT_ENDED
 from sot_tui.fleet.values.prompts import Continuation
-from sot_tui.git.checks.check import CheckState, WorkCheck
+from sot_tui.git.checks.results import CheckState, WorkCheck
 from tests.prompts.prompt_scene import ENDED, SESSION, make_prompt
 from tests.support.fake_system import EPOCH
 

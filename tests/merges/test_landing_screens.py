@@ -11,8 +11,8 @@ from sot_tui.fleet import labels
 from sot_tui.fleet.lifecycle.records import StartedTask
 from sot_tui.fleet.merges import MergeQueueEntry, MergeState
 from sot_tui.fleet.queries.branch_titles import omit_own_title, replace_branches
-from sot_tui.git.checks.check import CheckState
-from sot_tui.git.decisions.decisions import Decision
+from sot_tui.git.checks.results import CheckState
+from sot_tui.git.decisions.values import Decision
 from sot_tui.git.merges.pending.expectation import LandingForecast
 from sot_tui.screens.dialogs import yes_no
 from sot_tui.screens.merges.plan_dialog import MergeDialog

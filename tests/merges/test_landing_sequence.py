@@ -6,7 +6,7 @@ import pytest
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.git.branches import stacked
-from sot_tui.git.checks.check import PassEvidence
+from sot_tui.git.checks.results import PassEvidence
 from sot_tui.git.conflicts.mechanical import LockConflict
 from sot_tui.git.merges import landing, passed_trees, records, uncommitted
 from sot_tui.git.merges.build import BuiltMergeCommit

@@ -9,7 +9,7 @@ from sot_tui.cli.commands.worktree import merge, merge_fleet, merge_selection, m
 from sot_tui.client.machines.ssh import TERMINAL_VARIABLE
 from sot_tui.comm import registry
 from sot_tui.fleet.values.engine import ServiceFailure
-from sot_tui.git.checks.check import CheckState, WorkCheck
+from sot_tui.git.checks.results import CheckState, WorkCheck
 from sot_tui.git.merges import landing, planning, records, undo
 from sot_tui.git.merges.context import MergeResult
 from sot_tui.git.merges.pending.expectation import LandingForecast

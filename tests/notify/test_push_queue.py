@@ -6,7 +6,7 @@ from sot_tui.agents.report import SCREEN, StatusReport
 from sot_tui.fleet.evidence import COMMAND_SECS
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values.engine import ServiceFailure
-from sot_tui.git.checks.check import WorkCheck
+from sot_tui.git.checks.results import WorkCheck
 from sot_tui.notify import background_work, delivery, engine_pushes, hook, socket_lines, unhooked_needs
 from tests.answers.request_scene import SESSION
 from tests.notify.sample_events import PERMISSION_REQUEST, STOP

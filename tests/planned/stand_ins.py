@@ -25,7 +25,7 @@ from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values.fleet import Fleet
 from sot_tui.fleet.values.prompts import PromptQueue, QueuedPrompt
 from sot_tui.fleet.values.terminals import RowSnapshot
-from sot_tui.git.checks.check import CheckState, WorkCheck
+from sot_tui.git.checks.results import CheckState, WorkCheck
 from sot_tui.git.merges import records
 from tests.support.definitions import KnowsBuiltInAgents
 from tests.support.fake_system import EPOCH as NOW

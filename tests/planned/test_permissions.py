@@ -7,7 +7,7 @@ from sot_tui.fleet.planned.permissions import list_identical_requests
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import collect_attention_items
 from sot_tui.fleet.values.requests import PendingAgentRequest
-from sot_tui.git.checks.check import CheckState
+from sot_tui.git.checks.results import CheckState
 from tests.support.screens.fleets import NOW
 from tests.support.screens.night import Night
 

@@ -32,7 +32,7 @@ from sot_tui.fleet.planned.task_list import ListedTask, ListLine, ListReport, Ta
 from sot_tui.fleet.planned.warnings.agents import ISSUE, TRUST
 from sot_tui.fleet.planned.warnings.values import PlanWarning
 from sot_tui.fleet.status.reviews import RUNNING, AgentReview
-from sot_tui.git.checks.check import CheckState
+from sot_tui.git.checks.results import CheckState
 from sot_tui.screens.checks.dialog import CheckDialog
 from sot_tui.screens.planned import from_form, settling, task_actions, trust
 from sot_tui.screens.planned.edit_dialog import EditTaskDialog

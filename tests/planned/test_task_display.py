@@ -7,7 +7,7 @@ from sot_tui.agents.transcripts.reading.entries import ANSWER, MAIL, PROMPT, Tra
 from sot_tui.engine.client import ConversationPage, ReadConversationPage
 from sot_tui.fleet.planned.agents import describe_mode
 from sot_tui.fleet.values.attention import Absence
-from sot_tui.git.checks.check import TurnEnd
+from sot_tui.git.checks.results import TurnEnd
 from sot_tui.git.status import ChangedFile, PredictedConflict
 from sot_tui.screens.checks import line_text, summary
 from sot_tui.screens.conversation.values import Transcript

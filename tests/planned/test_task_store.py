@@ -12,7 +12,7 @@ from sot_tui.engine.planned.store import TaskStore
 from sot_tui.fleet.planned import task_file
 from sot_tui.fleet.planned.conditions import AT, StartCondition
 from sot_tui.fleet.planned.task_file import FAILED, RUNNING, STARTING, WAITING, StoredTask
-from sot_tui.git.checks.check import CheckState
+from sot_tui.git.checks.results import CheckState
 from tests.planned.stand_ins import AGENT, NOW, ROW, engine, make_task
 from tests.support.simulated_engine import settle
 

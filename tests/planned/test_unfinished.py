@@ -13,8 +13,8 @@ from sot_tui.fleet.lifecycle.status import list_passed_tasks
 from sot_tui.fleet.planned.conditions import AFTER, StartCondition
 from sot_tui.fleet.planned.followers import judge_follower
 from sot_tui.fleet.roster import get_roster
-from sot_tui.git.checks.check import CheckState, TurnEnd, WorkDoubts
 from sot_tui.git.checks.lost_tests import find_lost_tests
+from sot_tui.git.checks.results import CheckState, TurnEnd, WorkDoubts
 from sot_tui.git.checks.stray_files import list_main_checkout_changes
 from tests.planned.night import git
 from tests.support.screens.fleets import NOW

@@ -18,7 +18,7 @@ from sot_tui.engine.client import (
 from sot_tui.fleet.status.reviews import FAILED, AgentReview
 from sot_tui.fleet.values.engine import EngineRole
 from sot_tui.git import diff
-from sot_tui.git.checks.check import Hunk
+from sot_tui.git.checks.results import Hunk
 from sot_tui.git.reviews.values import DiffRange, FileDiff
 from sot_tui.git.status import ChangedFile, GitStatus
 from sot_tui.screens.reviews.diff_view import DiffScreenRow, DiffView

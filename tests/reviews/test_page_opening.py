@@ -3,7 +3,7 @@
 import pytest
 
 from sot_tui.engine.client import CheckOutput, ReadCheckOutput
-from sot_tui.git.checks.check import CheckState
+from sot_tui.git.checks.results import CheckState
 from sot_tui.screens.results.page import PagePart, PartRole, lay_out_page_for_screen
 from tests.reviews.repos import wait_for_texts
 from tests.reviews.test_round import Morning, open_round

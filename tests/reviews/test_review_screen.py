@@ -26,7 +26,7 @@ from sot_tui.engine.client import (
 )
 from sot_tui.fleet.status.reviews import DONE, AgentReview
 from sot_tui.git import diff
-from sot_tui.git.checks.check import Hunk, PassEvidence, UntestedSearch
+from sot_tui.git.checks.results import Hunk, PassEvidence, UntestedSearch
 from sot_tui.screens.list import accepted
 from sot_tui.screens.reviews import availability, editor_command
 from sot_tui.screens.reviews.diff_view import DiffScreenRow

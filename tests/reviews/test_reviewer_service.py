@@ -15,7 +15,7 @@ from sot_tui.engine.reviews import commands, reviewer_start, reviewers
 from sot_tui.engine.terminals.environment import agent_shell
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet.status.reviews import AFTER_CHECK, FAILED, RUNNING, read_reviews
-from sot_tui.git.checks.check import CheckState
+from sot_tui.git.checks.results import CheckState
 from sot_tui.git.reviews.reviewer_run import ReviewResult, ReviewTask
 from sot_tui.git.reviews.store import ReviewStore
 from sot_tui.git.reviews.values import ReviewComment

@@ -32,8 +32,8 @@ from sot_tui.fleet.lifecycle.records import StartedTask
 from sot_tui.fleet.merges import MergeQueueEntry, MergeState
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values.prompts import PromptQueue, QueuedPrompt
-from sot_tui.git.checks.check import CheckState, CheckStep, TurnEnd
-from sot_tui.git.decisions.decisions import Decision
+from sot_tui.git.checks.results import CheckState, CheckStep, TurnEnd
+from sot_tui.git.decisions.values import Decision
 from sot_tui.git.reviews.values import ReviewDiff, ReviewedVersion
 from sot_tui.git.status import PredictedConflict
 from sot_tui.screens.results.page import PagePart, lay_out_page

@@ -38,7 +38,7 @@ from sot_tui.engine.turns import on_change
 from sot_tui.fleet.planned import proposals, values as planned
 from sot_tui.git import changes, diff, project
 from sot_tui.git.checks import changed_tests
-from sot_tui.git.checks.check import MAX_TRIES
+from sot_tui.git.checks.results import MAX_TRIES
 from sot_tui.git.merges import passed_trees
 from sot_tui.git.pulls import feedback, query
 from sot_tui.git.reviews import reviewer_run

@@ -17,8 +17,8 @@ from sot_tui.fleet.queries.agent_names import resolve_agent
 from sot_tui.fleet.user_marks import UserMarks
 from sot_tui.fleet.values.mail import InboxSummary, PeerQuestion
 from sot_tui.fleet.values.prompts import PromptQueue, QueuedPrompt
-from sot_tui.git.checks.check import TurnEnd
-from sot_tui.git.decisions.decisions import Decision
+from sot_tui.git.checks.results import TurnEnd
+from sot_tui.git.decisions.values import Decision
 from sot_tui.identity.announced_mail import NOTICE
 from sot_tui.wake.prompt import WAKE_LINE
 from tests.lifecycle.test_waits import add_sibling, make_night, read

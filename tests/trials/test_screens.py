@@ -8,7 +8,7 @@ import pytest
 from sot_tui.engine.client import CountTrials, PlanTasks, RunCheck, TrialCount
 from sot_tui.fleet.planned.warnings.trials import TRIAL
 from sot_tui.fleet.planned.warnings.values import PlanWarning
-from sot_tui.git.checks.check import CheckState
+from sot_tui.git.checks.results import CheckState
 from sot_tui.screens.checks.dialog import CheckDialog
 from sot_tui.screens.planned import trials
 from sot_tui.screens.planned.plan_dialog import PlanDialog

@@ -19,8 +19,8 @@ from sot_tui.engine.client import (
     UserConfirmedMergePlan,
 )
 from sot_tui.fleet.roster import get_roster
-from sot_tui.git.checks.check import TurnEnd
-from sot_tui.git.decisions.decisions import Decision
+from sot_tui.git.checks.results import TurnEnd
+from sot_tui.git.decisions.values import Decision
 from sot_tui.git.reviews.values import FileDiff, ReviewDiff, ReviewedVersion
 from sot_tui.git.status import ChangedFile, sum_changed_files_and_lines
 from tests.support.screens.fleets import NOW

@@ -18,7 +18,7 @@ from sot_tui.engine.outcomes.missing_folders import refuse_if_folder_is_lost
 from sot_tui.fleet import labels
 from sot_tui.fleet.checks.current import has_local_work
 from sot_tui.fleet.roster import get_roster
-from sot_tui.git.checks.check import CheckState
+from sot_tui.git.checks.results import CheckState
 lazy from sot_tui.fleet.agent_view import AgentView
 
 

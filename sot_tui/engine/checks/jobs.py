@@ -23,8 +23,8 @@ from sot_tui.engine.jobs.worker_process import WorkerDiedError, WorkerLauncher
 from sot_tui.engine.service_supervisor import cancel_and_wait
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet.checks.wording import describe_check
-from sot_tui.git.checks.check import CheckState, CheckStep
 from sot_tui.git.checks.inputs import read_inputs_again
+from sot_tui.git.checks.results import CheckState, CheckStep
 from sot_tui.git.checks.values import CheckDetails, CheckReport
 from sot_tui.git.merges.context import MergeStage
 lazy from sot_tui.engine.core import EngineCore

@@ -5,8 +5,8 @@ from collections.abc import Collection, Iterable, Sequence
 
 from sot_tui.base.errors import SotError, describe_error
 from sot_tui.git.changes import fingerprint_file
-from sot_tui.git.checks.check import FOLDER_GONE, CheckState
 from sot_tui.git.checks.inputs import find_repository_without_git, read_inputs_again
+from sot_tui.git.checks.results import FOLDER_GONE, CheckState
 from sot_tui.git.checks.stray_files import select_still_changed
 from sot_tui.git.checks.values import CheckInputs
 lazy from sot_tui.engine.checks.store import CheckRecord

@@ -16,7 +16,7 @@ from sot_tui.fleet.lifecycle.phases import Phase, TaskStatus
 from sot_tui.fleet.lifecycle.status import decide_agent_phase
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import get_reason_agent_needs_user
-from sot_tui.git.checks.check import CheckState, WorkCheck
+from sot_tui.git.checks.results import CheckState, WorkCheck
 from sot_tui.notify import engine_pushes, text
 from sot_tui.notify.engine_pushes import FINISHED, NEED, PushQueueState, QueuedPush
 lazy from sot_tui.fleet.agent_view import AgentView

@@ -9,8 +9,8 @@ from sot_tui.fleet.lifecycle.phases import Phase
 from sot_tui.fleet.lifecycle.status import get_task_status
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.peer_mail import count_senders
-from sot_tui.git.checks.check import CheckState, WorkCheck
 from sot_tui.git.checks.inputs import find_repository_without_git
+from sot_tui.git.checks.results import CheckState, WorkCheck
 from sot_tui.git.checks.values import CheckReport
 from sot_tui.git.merges.prompts import add_unlanded_work_exception
 lazy from sot_tui.comm.home import CommHome

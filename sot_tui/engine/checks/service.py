@@ -37,8 +37,8 @@ from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.turns.events import Turn
 from sot_tui.fleet.turns.last_turn import get_turn
 from sot_tui.fleet.values.states import State
-from sot_tui.git.checks.check import CheckState, WorkCheck
 from sot_tui.git.checks.inputs import find_repository_without_git
+from sot_tui.git.checks.results import CheckState, WorkCheck
 from sot_tui.git.working_copy import approval
 lazy from sot_tui.engine.core import EngineCore
 lazy from sot_tui.fleet.agent_view import AgentView

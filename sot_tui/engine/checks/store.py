@@ -11,7 +11,7 @@ from sot_tui.base.errors import RefusedError, UnreadableError
 from sot_tui.base.records import Record
 from sot_tui.fleet.checks.check_file import open_check_file
 from sot_tui.fleet.merges import MergedTask
-from sot_tui.git.checks.check import MAX_TRIES, CheckState, WorkCheck
+from sot_tui.git.checks.results import MAX_TRIES, CheckState, WorkCheck
 from sot_tui.git.checks.values import CheckDetails, CheckReport
 lazy from sot_tui.engine.core import EngineCore
 lazy from sot_tui.fleet.agent_view import AgentView

@@ -7,7 +7,7 @@ from sot_tui.engine.checks.store import CheckRecord, CheckStore
 from sot_tui.engine.planned.places import Places
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
 from sot_tui.fleet.planned.conditions import IN_TURN, NOW, StartCondition
-from sot_tui.git.checks.check import CheckState
+from sot_tui.git.checks.results import CheckState
 lazy from sot_tui.engine.core import EngineCore
 lazy from sot_tui.fleet.agent_view import AgentView
 

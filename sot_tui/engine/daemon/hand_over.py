@@ -24,7 +24,7 @@ from sot_tui.fleet.planned import readiness
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.reviews import RUNNING
 from sot_tui.fleet.terminals import classify_terminal_program
-from sot_tui.git.checks.check import CheckState
+from sot_tui.git.checks.results import CheckState
 from sot_tui.setup import services
 lazy from sot_tui.comm.home import CommHome
 lazy from sot_tui.engine.executors import ThreadRunner

@@ -22,7 +22,7 @@ from sot_tui.git.outcomes.folder_ids import read_folder_id
 from sot_tui.git.outcomes.task_records import edit_task_records, read_task_records
 from sot_tui.git.working_copy import approval
 lazy from sot_tui.comm.home import CommHome
-lazy from sot_tui.git.decisions.decisions import DecidedWork
+lazy from sot_tui.git.decisions.values import DecidedWork
 
 _FILES_WITH_PATHS = (
     "checks.json",

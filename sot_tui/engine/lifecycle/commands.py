@@ -13,7 +13,7 @@ from sot_tui.fleet.lifecycle.phases import Cause, Phase
 from sot_tui.fleet.lifecycle.status import decide_agent_phase
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.turns.last_turn import mark_present
-from sot_tui.git.decisions.decisions import Decision
+from sot_tui.git.decisions.values import Decision
 lazy from sot_tui.fleet.agent_view import AgentView
 lazy from sot_tui.fleet.values.fleet import Fleet
 lazy from sot_tui.git.changes import GitSnapshot

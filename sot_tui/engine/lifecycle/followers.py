@@ -14,7 +14,7 @@ from sot_tui.git.decisions.recording import identify_repository
 from sot_tui.git.decisions.rejected import RejectedWorkFinder
 lazy from sot_tui.engine.core import EngineCore
 lazy from sot_tui.fleet.agent_view import AgentView
-lazy from sot_tui.git.decisions.decisions import DecidedWork, Decision
+lazy from sot_tui.git.decisions.values import DecidedWork, Decision
 
 
 class FollowerTracker:

@@ -8,7 +8,7 @@ from sot_tui.base.errors import RefusedError, UnreadableError
 from sot_tui.fleet.roster import get_roster
 from sot_tui.git.decisions import decision_file
 lazy from sot_tui.engine.core import EngineCore
-lazy from sot_tui.git.decisions.decisions import Decision
+lazy from sot_tui.git.decisions.values import Decision
 
 MAX_PAST_ACCEPTANCES = 1000
 """An acceptance outlasts its task, for an undo. The oldest are dropped. A rejection guards for good, and stays."""

@@ -25,7 +25,7 @@ from sot_tui.git.status import GitStatus
 lazy from sot_tui.agents.sessions.turn_mark import TurnMark
 lazy from sot_tui.engine.core import EngineCore
 lazy from sot_tui.fleet.agent_view import AgentView
-lazy from sot_tui.git.decisions.decisions import DecidedWork, Decision
+lazy from sot_tui.git.decisions.values import DecidedWork, Decision
 
 PAUSE_SECS = 0.1
 

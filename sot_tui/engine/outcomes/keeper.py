@@ -15,8 +15,8 @@ from sot_tui.fleet.turns.last_turn import get_turn
 from sot_tui.fleet.values.states import State
 from sot_tui.git import worktrees
 from sot_tui.git.changes import fingerprint_file
-from sot_tui.git.checks.check import CheckState
 from sot_tui.git.checks.inputs import find_repository_without_git
+from sot_tui.git.checks.results import CheckState
 from sot_tui.git.outcomes import judging, known_repositories, lost_folders, recording
 from sot_tui.git.outcomes.folder_ids import read_folder_id
 from sot_tui.git.outcomes.recording import TaskLabel

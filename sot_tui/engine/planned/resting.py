@@ -28,7 +28,7 @@ from sot_tui.fleet.lifecycle.facts import has_readable_conversation
 from sot_tui.fleet.lifecycle.status import decide_agent_phase
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.turns.last_turn import get_turn
-from sot_tui.git.checks.check import TurnEnd
+from sot_tui.git.checks.results import TurnEnd
 lazy from sot_tui.engine.core import EngineCore
 lazy from sot_tui.fleet.agent_view import AgentView
 

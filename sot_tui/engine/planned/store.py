@@ -10,7 +10,7 @@ from sot_tui.fleet.planned import task_file
 from sot_tui.fleet.planned.siblings import list_siblings
 from sot_tui.fleet.planned.task_file import RUNNING, STARTING, KeptEnvironment, StoredTask, TaskFileContents
 from sot_tui.fleet.planned.task_list import fingerprint
-from sot_tui.git.checks.check import CheckState
+from sot_tui.git.checks.results import CheckState
 lazy from sot_tui.engine.core import EngineCore
 lazy from sot_tui.fleet.planned.values import PlannedTask
 

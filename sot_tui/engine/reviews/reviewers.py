@@ -31,7 +31,7 @@ from sot_tui.fleet.checks.current import get_current_check
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status import reviews
 from sot_tui.fleet.status.reviews import AFTER_CHECK, DONE, FAILED, NO_REVIEW, RUNNING, AgentReview
-from sot_tui.git.checks.check import CheckState
+from sot_tui.git.checks.results import CheckState
 from sot_tui.git.reviews.comments import format_findings
 from sot_tui.git.reviews.reviewer_run import ReviewResult, ReviewTask
 from sot_tui.git.reviews.store import ReviewStore

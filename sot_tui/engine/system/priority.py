@@ -11,7 +11,7 @@ from sot_tui.engine.terminals.agent_processes import find_agent_pid
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values.states import State
 from sot_tui.git import priority
-from sot_tui.git.checks.check import CheckState
+from sot_tui.git.checks.results import CheckState
 lazy from sot_tui.engine.core import EngineCore
 
 INTERVAL_SECS = 2.0

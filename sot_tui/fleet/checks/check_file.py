@@ -6,7 +6,7 @@ from typing import Any
 
 from sot_tui.base import json_values, paths
 from sot_tui.base.json_file import JsonFile
-from sot_tui.git.checks.check import WorkCheck
+from sot_tui.git.checks.results import WorkCheck
 lazy from sot_tui.comm.home import CommHome
 
 _MAX_FILE_BYTES = 1 << 26

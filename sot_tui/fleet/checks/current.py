@@ -4,7 +4,7 @@ from sot_tui.agents.transcripts.summaries import endings
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.turns.last_turn import get_turn
 from sot_tui.fleet.values.states import State
-from sot_tui.git.checks.check import CheckState, WorkCheck
+from sot_tui.git.checks.results import CheckState, WorkCheck
 lazy from sot_tui.fleet.agent_view import AgentView
 lazy from sot_tui.fleet.values.fleet import Fleet
 

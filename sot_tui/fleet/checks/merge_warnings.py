@@ -6,7 +6,7 @@ from sot_tui.fleet.checks.wording import explain_check
 from sot_tui.fleet.lifecycle.phases import Cause
 from sot_tui.fleet.lifecycle.status import get_task_status
 from sot_tui.fleet.status.peer_mail import describe_open_mail
-from sot_tui.git.checks.check import CheckState
+from sot_tui.git.checks.results import CheckState
 lazy from sot_tui.fleet.agent_view import AgentView
 lazy from sot_tui.fleet.values.fleet import Fleet
 

@@ -13,7 +13,7 @@ from sot_tui.fleet.merges import MergedTask, MergeState
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.usage import format_local_time
 from sot_tui.fleet.values.states import State
-from sot_tui.git.checks.check import CheckState, WorkCheck
+from sot_tui.git.checks.results import CheckState, WorkCheck
 lazy from sot_tui.fleet.agent_view import AgentView
 lazy from sot_tui.fleet.values.attention import Absence
 lazy from sot_tui.fleet.values.fleet import Fleet

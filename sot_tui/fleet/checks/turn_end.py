@@ -3,7 +3,7 @@
 from sot_tui.agents.transcripts.summaries import endings
 from sot_tui.comm.report_line import find_report
 from sot_tui.fleet.checks.current import get_current_check
-from sot_tui.git.checks.check import TurnEnd
+from sot_tui.git.checks.results import TurnEnd
 lazy from sot_tui.fleet.agent_view import AgentView
 lazy from sot_tui.fleet.values.terminals import RowSnapshot
 

@@ -4,7 +4,7 @@ from sot_tui.agents.transcripts.summaries import endings
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.plurals import pluralize
 from sot_tui.fleet.lifecycle.phases import Cause, TaskStatus
-from sot_tui.git.checks.check import FOLDER_GONE, CheckState, UntestedSearch, WorkCheck, describe_skipped_tests
+from sot_tui.git.checks.results import FOLDER_GONE, CheckState, UntestedSearch, WorkCheck, describe_skipped_tests
 
 _SENTENCE_ENDS = (".", "?", "!", "…", '."')
 _WORDS = {

@@ -9,7 +9,7 @@
 
 from sot_tui.base.records import Record
 from sot_tui.fleet.lifecycle.phases import Cause, Phase, Step, TaskStatus
-from sot_tui.git.checks.check import CheckState, WorkCheck
+from sot_tui.git.checks.results import CheckState, WorkCheck
 
 
 class Finding(Record):

@@ -18,8 +18,8 @@ from sot_tui.fleet.turns.last_turn import get_turn
 from sot_tui.fleet.turns.values import TurnState
 from sot_tui.fleet.values.prompts import CONTINUE_PROMPT
 from sot_tui.fleet.values.states import State
-from sot_tui.git.checks.check import CheckState, WorkCheck
-from sot_tui.git.decisions.decisions import Decision
+from sot_tui.git.checks.results import CheckState, WorkCheck
+from sot_tui.git.decisions.values import Decision
 from sot_tui.git.pulls.values import MERGED, CombinedRequestPart
 lazy from sot_tui.agents.sessions.turn_mark import TurnMark
 lazy from sot_tui.fleet.agent_view import AgentView

@@ -15,7 +15,7 @@ from sot_tui.fleet.lifecycle.records import identify_list
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.unmerged import find_unmerged_work
 from sot_tui.fleet.values.states import State
-from sot_tui.git.checks.check import CheckState, WorkCheck
+from sot_tui.git.checks.results import CheckState, WorkCheck
 lazy from sot_tui.fleet.agent_view import AgentView
 lazy from sot_tui.fleet.values.fleet import Fleet
 

@@ -5,7 +5,7 @@ from sot_tui.fleet.lifecycle.phases import RESULT_PROBLEMS, Cause, Phase, TaskSt
 from sot_tui.fleet.lifecycle.status import decide_agent_phase
 from sot_tui.fleet.planned.conditions import AFTER, NEXT_TURN, ConditionVerdict, StartCondition
 from sot_tui.fleet.status.attention import get_attention_item_ignoring_snooze
-from sot_tui.git.checks.check import CheckState, WorkCheck
+from sot_tui.git.checks.results import CheckState, WorkCheck
 lazy from sot_tui.fleet.agent_view import AgentView
 lazy from sot_tui.fleet.values.fleet import Fleet
 

@@ -17,7 +17,7 @@ from sot_tui.fleet.status.stopped_agents import group_usage_limited_agents_by_pl
 from sot_tui.fleet.usage import UsagePlan, find_highest_usage_window_per_plan
 from sot_tui.fleet.values.requests import NON_BLOCKING
 from sot_tui.fleet.values.states import State
-from sot_tui.git.checks.check import CheckState
+from sot_tui.git.checks.results import CheckState
 lazy from sot_tui.fleet.agent_view import AgentView
 lazy from sot_tui.fleet.values.fleet import Fleet
 

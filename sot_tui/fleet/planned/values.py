@@ -10,7 +10,7 @@ from sot_tui.base.program import shell_quote
 from sot_tui.base.records import Record
 from sot_tui.base.user_input import parse_seconds
 from sot_tui.fleet.planned.conditions import NOW, StartCondition, format_condition
-from sot_tui.git.checks.check import MAX_TRIES
+from sot_tui.git.checks.results import MAX_TRIES
 
 PROMPT_CHARS = 100_000
 """The longest prompt or task that is accepted."""

@@ -12,7 +12,7 @@ from sot_tui.fleet.lifecycle.phases import Cause, Phase
 from sot_tui.fleet.lifecycle.status import get_task_status
 from sot_tui.fleet.queries.branch_titles import TaskBranch, get_branch, get_title, list_tasks_below
 from sot_tui.fleet.roster import get_roster
-from sot_tui.git.checks.check import CheckState
+from sot_tui.git.checks.results import CheckState
 lazy from sot_tui.fleet.agent_view import AgentView
 lazy from sot_tui.fleet.values.fleet import Fleet
 

@@ -12,7 +12,7 @@ from sot_tui.fleet.status.display import build_display_status
 from sot_tui.fleet.turns.last_turn import get_turn, is_between_turns
 from sot_tui.fleet.values.prompts import NO_QUEUE
 from sot_tui.fleet.values.states import State
-from sot_tui.git.checks.check import CheckState
+from sot_tui.git.checks.results import CheckState
 lazy from sot_tui.fleet.agent_view import AgentView
 lazy from sot_tui.fleet.values.fleet import Fleet
 

@@ -7,7 +7,7 @@ from sot_tui.base.records import Record
 from sot_tui.fleet.lifecycle.phases import Cause, Phase, TaskStatus
 from sot_tui.fleet.status.attention import AttentionReason
 from sot_tui.fleet.values.states import State
-from sot_tui.git.checks.check import CheckState
+from sot_tui.git.checks.results import CheckState
 lazy from sot_tui.fleet.overview import AgentListEntry
 
 

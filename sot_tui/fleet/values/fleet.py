@@ -23,8 +23,8 @@ from sot_tui.fleet.values.registry_lock import RegistryLockRemoval, RegistryLock
 from sot_tui.fleet.values.requests import PendingAgentRequest
 from sot_tui.fleet.values.states import DOUBT_SECS
 from sot_tui.fleet.values.terminals import FormatWarning, RowSnapshot
-from sot_tui.git.checks.check import WorkCheck
-from sot_tui.git.decisions.decisions import Decision
+from sot_tui.git.checks.results import WorkCheck
+from sot_tui.git.decisions.values import Decision
 from sot_tui.git.merges.pending.offers import Offer
 from sot_tui.git.pulls.values import PullRequestStatus
 from sot_tui.git.status import GitStatus

@@ -5,8 +5,8 @@ from sot_tui.base.text import sanitize_line
 from sot_tui.git import checkout, repos, runner
 from sot_tui.git.branches import start_point
 from sot_tui.git.checks import inputs
-from sot_tui.git.checks.check import NO_TESTS, describe_skipped_tests
 from sot_tui.git.checks.output import pick_failure_line
+from sot_tui.git.checks.results import NO_TESTS, describe_skipped_tests
 from sot_tui.git.checks.values import FRESH_SECS, BaseResult
 from sot_tui.git.confinement import marks
 from sot_tui.git.merges import locking, passed_trees, planning, workbench

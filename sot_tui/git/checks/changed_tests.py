@@ -9,7 +9,7 @@ import re
 
 from sot_tui.git import runner, tree_edits
 from sot_tui.git.checks import hunks, inline_tests, output
-from sot_tui.git.checks.check import BaseTestResult
+from sot_tui.git.checks.results import BaseTestResult
 from sot_tui.git.merges.inspection import ABSENT_MODE, SUBMODULE_MODE, ChangedPath, list_changed_paths
 from sot_tui.git.merges.workbench import Workbench
 from sot_tui.git.runner import GitReader

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.git import runner
-from sot_tui.git.checks.check import Hunk
+from sot_tui.git.checks.results import Hunk
 lazy from sot_tui.git.merges.inspection import ChangedPath
 
 _HEADER = re.compile(r"(?m)^@@ -(\d+)(?:,(\d+))? \+(\d+)(?:,(\d+))? @@")

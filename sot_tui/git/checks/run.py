@@ -13,9 +13,9 @@ from sot_tui.git.branches import landed, stacked
 from sot_tui.git.branches.stray_work import list_stray_work
 from sot_tui.git.checks import inputs, untested
 from sot_tui.git.checks.changed_tests import MAX_NAMES, find_changed_tests, run_base_tests
-from sot_tui.git.checks.check import FOLDER_GONE, NO_TESTS, CheckState, PassEvidence, WorkCheck, WorkDoubts
 from sot_tui.git.checks.lost_tests import find_lost_tests
 from sot_tui.git.checks.output import SUMMARY_CHARS, pick_failure_line
+from sot_tui.git.checks.results import FOLDER_GONE, NO_TESTS, CheckState, PassEvidence, WorkCheck, WorkDoubts
 from sot_tui.git.checks.stray_files import list_main_checkout_changes
 from sot_tui.git.checks.values import CheckDetails, CheckInputs, CheckReport
 from sot_tui.git.checks.weakening import find_weakened_files

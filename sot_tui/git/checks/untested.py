@@ -19,7 +19,7 @@ from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.git import runner, tree_edits
 from sot_tui.git.checks import hunks, inputs
 from sot_tui.git.checks.changed_tests import CheckFiles
-from sot_tui.git.checks.check import Hunk, UntestedSearch
+from sot_tui.git.checks.results import Hunk, UntestedSearch
 from sot_tui.git.checks.steps import keep_only_tests
 from sot_tui.git.merges import locking, passed_trees, planning
 from sot_tui.git.merges.context import MergeContext, MergeFailureReason, MergeStoppedError

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 from sot_tui.base.json_values import json_keys
 from sot_tui.base.records import Record
-from sot_tui.git.checks.check import CheckState, Hunk, PassEvidence, UntestedSearch, WorkCheck
+from sot_tui.git.checks.results import CheckState, Hunk, PassEvidence, UntestedSearch, WorkCheck
 
 FRESH_SECS = 3600.0
 """An older result on a base is not relied on for a night, since tools and services change outside the tree."""

@@ -5,7 +5,7 @@ from collections.abc import Mapping
 from sot_tui.base import paths
 from sot_tui.base.json_file import JsonFile, stored_as
 from sot_tui.base.json_values import encode_value
-from sot_tui.git.decisions.decisions import Decision
+from sot_tui.git.decisions.values import Decision
 lazy from sot_tui.base.disk import Disk
 
 

@@ -17,7 +17,7 @@ from sot_tui.git.reviews.values import DiffRange, ReviewedVersion
 lazy from sot_tui.base.disk import Disk
 lazy from sot_tui.git.changes import GitSnapshot
 lazy from sot_tui.git.checkout import Checkout
-lazy from sot_tui.git.decisions.decisions import Decision
+lazy from sot_tui.git.decisions.values import Decision
 
 
 def read_clearance(disk: Disk, checkout: Checkout, target: str, only: Collection[str] | None = None) -> Clearance:

@@ -8,7 +8,7 @@ from sot_tui.base.errors import SotError
 from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line, short_hash
 from sot_tui.git.branches import base_branch, landed, refs, stacked
-from sot_tui.git.decisions.decisions import DecidedWork, Decision
+from sot_tui.git.decisions.values import DecidedWork, Decision
 from sot_tui.git.outcomes.folder_ids import ensure_folder_id, read_folder_id
 from sot_tui.git.outcomes.known_repositories import find_former_location
 from sot_tui.git.reviews.objects import ReviewDiffReader

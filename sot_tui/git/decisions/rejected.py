@@ -8,7 +8,7 @@ from sot_tui.git.branches import base_branch, landed, refs, stacked
 from sot_tui.git.decisions import recording
 from sot_tui.git.runner import GitReader
 lazy from sot_tui.git.checkout import Checkout
-lazy from sot_tui.git.decisions.decisions import DecidedWork, Decision
+lazy from sot_tui.git.decisions.values import DecidedWork, Decision
 
 
 class RejectedWorkFinder:

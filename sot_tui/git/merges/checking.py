@@ -11,8 +11,8 @@ from sot_tui.base.records import Record
 from sot_tui.base.text import short_hash
 from sot_tui.git import project, runner
 from sot_tui.git.checks import totals
-from sot_tui.git.checks.check import PassEvidence
 from sot_tui.git.checks.output import count_skipped_tests, excerpt_failure, pick_failure_line
+from sot_tui.git.checks.results import PassEvidence
 from sot_tui.git.checks.steps import keep_only_tests
 from sot_tui.git.merges import prompts
 from sot_tui.git.merges.context import MergeContext, MergeFailureReason, MergeStage, MergeStoppedError

@@ -13,7 +13,7 @@ from sot_tui.base.errors import SotError, describe_error
 from sot_tui.base.records import Record
 from sot_tui.git import repos, runner
 from sot_tui.git.branches import landed, stacked
-from sot_tui.git.checks.check import NO_TESTS
+from sot_tui.git.checks.results import NO_TESTS
 from sot_tui.git.merges import hooks, locking, moving, order, plan as plans, steps, uncommitted, wording
 from sot_tui.git.merges.blame import FailingTargetError, LandingChecks
 from sot_tui.git.merges.build import BuiltMergeCommit

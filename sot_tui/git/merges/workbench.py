@@ -6,7 +6,7 @@ from typing import Self
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.git import runner
-from sot_tui.git.checks.check import NO_TESTS, PassEvidence
+from sot_tui.git.checks.results import NO_TESTS, PassEvidence
 from sot_tui.git.merges import dry_run, hooks, inspection, locking, passed_trees, prompts, relocking, uncommitted
 from sot_tui.git.merges.build import (
     BuiltMergeCommit,

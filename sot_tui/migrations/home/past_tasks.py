@@ -9,7 +9,7 @@ from sot_tui.base.json_values import decode_stored, encode_value
 from sot_tui.fleet.merges import MergedTask
 from sot_tui.fleet.planned.task_file import RUNNING, TaskFileContents
 from sot_tui.fleet.planned.task_list import fingerprint
-from sot_tui.git.decisions.decisions import Decision
+from sot_tui.git.decisions.values import Decision
 from sot_tui.migrations import unrecorded_tasks
 from sot_tui.migrations.files import DAMAGE, BackedUpFiles
 from sot_tui.migrations.unrecorded_tasks import AwaitedWorktree, CheckedMerge, PlannedRun, UnrecordedTasks

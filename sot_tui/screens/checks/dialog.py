@@ -9,7 +9,7 @@ lazy from textual.app import ComposeResult
 from sot_tui.engine.client import CheckOutput, CommandOutcome, ReadCheckOutput, RunCheck, StopTries
 from sot_tui.fleet.checks.current import get_check_to_show, list_held_by_same_cause
 from sot_tui.fleet.checks.wording import describe_check, explain_check
-from sot_tui.git.checks.check import CheckState, WorkCheck
+from sot_tui.git.checks.results import CheckState, WorkCheck
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import OPENING, Dialog

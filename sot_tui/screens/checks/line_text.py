@@ -8,7 +8,7 @@ from sot_tui.fleet.checks.wording import describe_check, explain_check, list_che
 from sot_tui.fleet.identity_cache import cache_last_result
 from sot_tui.fleet.lifecycle.phases import RESULT_PROBLEMS, Cause, Phase
 from sot_tui.fleet.status.attention import AttentionReason
-from sot_tui.git.checks.check import CheckState, CheckStep
+from sot_tui.git.checks.results import CheckState, CheckStep
 from sot_tui.screens.widgets.lines import StyledTextSpan
 lazy from sot_tui.fleet.overview import AgentListEntry, AgentListSnapshot
 

@@ -3,7 +3,7 @@
 from sot_tui.screens.merges import follow_up
 from sot_tui.screens.prompts.sending import start_sending, wait_until_queued
 lazy from sot_tui.fleet.overview import AgentListEntry
-lazy from sot_tui.git.checks.check import WorkCheck
+lazy from sot_tui.git.checks.results import WorkCheck
 lazy from sot_tui.screens.window_state import MachineState
 
 

@@ -15,7 +15,7 @@ from sot_tui.fleet.lifecycle.phases import Phase
 from sot_tui.fleet.machine_keys import split_machine_and_key
 from sot_tui.fleet.overview import AgentListEntry, AgentListSection
 from sot_tui.fleet.queries.accepted_tasks import select_accepted_work
-from sot_tui.git.checks.check import CheckState
+from sot_tui.git.checks.results import CheckState
 from sot_tui.screens.merges import obstacle_text
 from sot_tui.screens.reviews.status_text import does_merge_key_commit, find_git_status
 lazy from sot_tui.git.status import GitStatus

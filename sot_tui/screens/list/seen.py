@@ -1,6 +1,6 @@
 """Marks an agent's finished work as seen, and undoes that."""
 
-from sot_tui.git.checks.check import CheckState
+from sot_tui.git.checks.results import CheckState
 lazy from sot_tui.fleet.overview import AgentListEntry
 lazy from sot_tui.screens.base_screen import BaseScreen
 

@@ -12,7 +12,7 @@ from sot_tui.fleet.queries.branch_titles import omit_own_title
 from sot_tui.fleet.status.attention import AttentionReason
 from sot_tui.fleet.status.display import build_display_status
 from sot_tui.fleet.values.states import State
-from sot_tui.git.checks.check import CheckState
+from sot_tui.git.checks.results import CheckState
 from sot_tui.git.merges.pending.expectation import NO_COMMITS, NOT_PUSHED
 from sot_tui.screens.actions import key_label_for
 lazy from sot_tui.fleet.values.fleet import Fleet

@@ -18,7 +18,7 @@ from sot_tui.fleet.overview import AgentListEntry, quote_title
 from sot_tui.fleet.queries import predecessors
 from sot_tui.fleet.queries.branch_titles import list_tasks_below, name_tasks_in
 from sot_tui.git import summary
-from sot_tui.git.checks.check import CheckState, CheckStep
+from sot_tui.git.checks.results import CheckState, CheckStep
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.conversation.values import Transcript, transcript_for_agent

@@ -25,7 +25,7 @@ from sot_tui.screens import show
 from sot_tui.screens.reviews.code_text import REVEALED_CHARACTER, TOKEN_STYLES, highlight_syntax, sanitize_and_truncate
 from sot_tui.screens.reviews.threads import run_in_daemon_thread
 from sot_tui.screens.widgets.lines import LineList, LineNumberKeys, StyledTextSpan
-lazy from sot_tui.git.checks.check import Hunk
+lazy from sot_tui.git.checks.results import Hunk
 lazy from sot_tui.git.reviews.values import ReviewComment
 lazy from sot_tui.git.status import ChangedFile
 lazy from sot_tui.screens.results.page import PageRow

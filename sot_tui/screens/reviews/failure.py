@@ -1,7 +1,7 @@
 """The end of a failed check's output, for the task's page. The user reads it before sending the failure back."""
 
 from sot_tui.engine.client import CheckOutput, ReadCheckOutput
-from sot_tui.git.checks.check import CheckState, WorkCheck
+from sot_tui.git.checks.results import CheckState, WorkCheck
 from sot_tui.screens import show
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.results.page import PagePart

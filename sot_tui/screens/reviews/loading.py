@@ -9,7 +9,7 @@ from sot_tui.git.diff import DiffLine, parse_patches
 from sot_tui.git.reviews.values import DiffRange, ReviewDiff, ReviewedVersion
 from sot_tui.git.status import GitStatus
 from sot_tui.screens.reviews.threads import run_in_daemon_thread
-lazy from sot_tui.git.decisions.decisions import Decision
+lazy from sot_tui.git.decisions.values import Decision
 
 
 class LoadedDiff(Record):

@@ -31,8 +31,8 @@ from sot_tui.fleet.values.registry_lock import RegistryLockPhase, RegistryLockRe
 from sot_tui.fleet.values.requests import PendingAgentRequest
 from sot_tui.fleet.values.states import State
 from sot_tui.fleet.values.terminals import FormatWarning, RowSnapshot
-from sot_tui.git.checks.check import CheckState, PassEvidence, TurnEnd, WorkCheck, WorkDoubts
-from sot_tui.git.decisions.decisions import DecidedWork, Decision
+from sot_tui.git.checks.results import CheckState, PassEvidence, TurnEnd, WorkCheck, WorkDoubts
+from sot_tui.git.decisions.values import DecidedWork, Decision
 from sot_tui.git.merges.pending.offers import Offer, OfferedTask
 from sot_tui.git.pulls.values import CombinedRequestPart, PullRequest, PullRequestStatus, ReturnedTask
 from sot_tui.git.status import ChangedFile, ChangedFileAndLineCounts, GitStatus, PredictedConflict

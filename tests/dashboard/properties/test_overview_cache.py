@@ -22,8 +22,8 @@ from sot_tui.fleet.values.registry import RegistryEntry
 from sot_tui.fleet.values.requests import MAIL, PendingAgentRequest
 from sot_tui.fleet.values.states import State
 from sot_tui.fleet.values.terminals import RowSnapshot
-from sot_tui.git.checks.check import CheckState, WorkCheck
-from sot_tui.git.decisions.decisions import Decision
+from sot_tui.git.checks.results import CheckState, WorkCheck
+from sot_tui.git.decisions.values import Decision
 from sot_tui.git.pulls.values import PullRequest, PullRequestStatus
 from sot_tui.git.status import ChangedFileAndLineCounts, GitStatus
 from sot_tui.screens.list.entry_text import EntryTextCache, collect_entry_text

@@ -12,7 +12,7 @@ from sot_tui.fleet.terminals import ENDED_BY_USER
 from sot_tui.fleet.turns.last_turn import get_turn
 from sot_tui.fleet.values.mail import InboxSummary, MailCountStatus
 from sot_tui.fleet.values.registry import RegistryReadResult, RegistryReadStatus
-from sot_tui.git.checks.check import CheckState, TurnEnd, WorkCheck, WorkDoubts
+from sot_tui.git.checks.results import CheckState, TurnEnd, WorkCheck, WorkDoubts
 from sot_tui.git.status import GitStatus
 from sot_tui.screens import show
 from sot_tui.screens.list import arranging, entry_rows, entry_text, titles, wording

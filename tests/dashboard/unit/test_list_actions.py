@@ -8,7 +8,7 @@ from sot_tui.engine import client as commands
 from sot_tui.engine.client import CommandOutcome
 from sot_tui.fleet.occupants import list_agent_folders_and_activity
 from sot_tui.fleet.values.requests import PendingAgentRequest
-from sot_tui.git.checks.check import CheckState, WorkCheck
+from sot_tui.git.checks.results import CheckState, WorkCheck
 from sot_tui.screens.dialogs.hand_over import Target
 from sot_tui.screens.list import accepted, lifecycle, limits
 from sot_tui.screens.list.agent_actions import AgentActions

@@ -10,7 +10,7 @@ from sot_tui.git import copies, ignored_files
 from sot_tui.git.decisions import recording
 from sot_tui.git.decisions.clearance import Clearance
 from sot_tui.git.decisions.decision_file import write_decisions
-from sot_tui.git.decisions.decisions import Decision
+from sot_tui.git.decisions.values import Decision
 from sot_tui.git.merges import landing, planning, records, steps, uncommitted, wording
 from sot_tui.git.merges.context import MergeFailureReason, MergeResult, MergeStage
 from sot_tui.git.merges.plan import MergeOptions, find_repository

@@ -9,7 +9,7 @@ import pytest
 from sot_tui.git.checkout import find_checkout
 from sot_tui.git.decisions import guard, recording
 from sot_tui.git.decisions.decision_file import write_decisions
-from sot_tui.git.decisions.decisions import Decision
+from sot_tui.git.decisions.values import Decision
 from sot_tui.git.outcomes.folder_ids import read_folder_id, write_folder_id
 from sot_tui.git.outcomes.lost_folders import restore_folder
 from sot_tui.git.outcomes.recording import record_work

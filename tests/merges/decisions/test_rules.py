@@ -9,7 +9,7 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.git.checkout import find_checkout
 from sot_tui.git.decisions import chaining, guard, obstacles, recording
 from sot_tui.git.decisions.decision_file import write_decisions
-from sot_tui.git.decisions.decisions import Decision
+from sot_tui.git.decisions.values import Decision
 
 
 @pytest.fixture

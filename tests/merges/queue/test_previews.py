@@ -12,7 +12,7 @@ from sot_tui.engine.client import MergePreview, PreviewMerges, UserMergeOptions
 from sot_tui.engine.merges import previews
 from sot_tui.fleet.checks import merge_warnings
 from sot_tui.fleet.lifecycle.phases import Cause, Phase, TaskStatus
-from sot_tui.git.checks.check import CheckState, TurnEnd, WorkCheck
+from sot_tui.git.checks.results import CheckState, TurnEnd, WorkCheck
 from sot_tui.git.merges import planning
 from sot_tui.git.merges.context import MergeFailureReason
 from sot_tui.git.merges.inspection import MergeResultDefects

@@ -15,7 +15,7 @@ from sot_tui.fleet.status.reviews import RUNNING, AgentReview
 from sot_tui.fleet.values.fleet import Fleet
 from sot_tui.fleet.values.prompts import PromptQueue, QueuedPrompt
 from sot_tui.fleet.values.terminals import RowSnapshot
-from sot_tui.git.checks.check import CheckState, WorkCheck
+from sot_tui.git.checks.results import CheckState, WorkCheck
 from tests.prompts.prompt_scene import ENDED, SESSION
 from tests.support.fake_system import EPOCH
 from tests.support.programs import QUOTED_COMMAND

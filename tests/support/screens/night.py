@@ -18,8 +18,8 @@ from sot_tui.fleet.planned.conditions import AFTER, MERGED, StartCondition
 from sot_tui.fleet.planned.values import PlannedTask
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values.attention import Absence
-from sot_tui.git.checks.check import CheckState, WorkCheck
-from sot_tui.git.decisions.decisions import Decision
+from sot_tui.git.checks.results import CheckState, WorkCheck
+from sot_tui.git.decisions.values import Decision
 from sot_tui.git.status import ChangedFile, GitStatus, sum_changed_files_and_lines
 from tests.support.screens.fleets import NOW
 from tests.support.screens.scenes import Scene, open_scene, press

@@ -30,8 +30,8 @@ from sot_tui.fleet.planned.task_list import ListedTask
 from sot_tui.fleet.planned.warnings import trials as warnings
 from sot_tui.fleet.roster import get_roster
 from sot_tui.git import removal
-from sot_tui.git.checks.check import CheckState, WorkCheck
 from sot_tui.git.checks.inputs import read_approved_check
+from sot_tui.git.checks.results import CheckState, WorkCheck
 from sot_tui.git.checks.totals import has_no_tests
 from sot_tui.spawn import start_defaults
 lazy from sot_tui.engine.core import EngineCore

@@ -13,8 +13,8 @@ from sot_tui.fleet.planned.warnings import agents as agent_warnings, project as 
 from sot_tui.fleet.roster import get_roster
 from sot_tui.git import project, repos, runner
 from sot_tui.git.branches import start_point
-from sot_tui.git.checks.check import describe_skipped_tests
 from sot_tui.git.checks.inputs import find_unapproved_command
+from sot_tui.git.checks.results import describe_skipped_tests
 from sot_tui.git.checks.values import FRESH_SECS
 from sot_tui.git.worktrees import join_names_with_limit
 lazy from sot_tui.engine.client import PlanTasks

@@ -23,7 +23,7 @@ from sot_tui.fleet.values.mail import InboxSummary
 from sot_tui.fleet.values.prompts import Continuation, PromptQueue, QueuedPrompt
 from sot_tui.fleet.values.requests import KEYS, MAIL, PendingAgentRequest
 from sot_tui.fleet.values.states import State
-from sot_tui.git.checks.check import CheckState, WorkCheck
+from sot_tui.git.checks.results import CheckState, WorkCheck
 from sot_tui.git.pulls.values import PullRequest, PullRequestStatus
 from tests.agents.unit.fleet.sample_agents import feedback, first, list_agents, session
 from tests.support.screens.fleets import NOW

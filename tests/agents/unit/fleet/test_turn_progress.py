@@ -8,7 +8,7 @@ from sot_tui.fleet.queries import turn_progress
 from sot_tui.fleet.queries.turn_progress import check_whether_turn_has_ended
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values.prompts import Continuation, PromptQueue, QueuedPrompt, SentPrompt
-from sot_tui.git.checks.check import CheckState, WorkCheck
+from sot_tui.git.checks.results import CheckState, WorkCheck
 from tests.agents.unit.fleet.sample_agents import first
 from tests.support.screens.fleets import agents, entry, fleet
 from tests.support.screens.scenes import Scene

@@ -3,7 +3,7 @@
 import pytest
 
 from sot_tui.fleet.merges import MergeQueueEntry, MergeState
-from sot_tui.git.checks.check import WorkDoubts
+from sot_tui.git.checks.results import WorkDoubts
 from tests.dashboard.screens.list.test_morning import headings_of, rows_of
 from tests.reviews.test_round import Morning
 from tests.support.screens.fleets import NOW, inbox_message, unread_summary

@@ -4,7 +4,7 @@ import pytest
 
 from sot_tui.fleet.checks.wording import needs_a_look
 from sot_tui.fleet.lifecycle.status import get_task_status, list_passed_tasks
-from sot_tui.git.checks.check import BaseTestResult, CheckState, PassEvidence, TurnEnd, WorkDoubts
+from sot_tui.git.checks.results import BaseTestResult, CheckState, PassEvidence, TurnEnd, WorkDoubts
 from sot_tui.git.merges.pending.expectation import LandingForecast, summarize_landing
 from tests.planned.stand_ins import NOW, REPOSITORY, make_agent, make_fleet
 

@@ -10,7 +10,7 @@ from sot_tui.fleet.reading.fleet_deltas import apply_fleet_delta, compute_fleet_
 from sot_tui.fleet.values.attention import Absence
 from sot_tui.fleet.values.engine import EngineRole
 from sot_tui.fleet.values.fleet import Fleet
-from sot_tui.git.checks.check import WorkCheck
+from sot_tui.git.checks.results import WorkCheck
 
 
 @pytest.mark.parametrize(
