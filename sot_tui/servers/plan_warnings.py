@@ -12,7 +12,7 @@ from sot_tui.git.branches import start_point
 from sot_tui.git.working_copy import question
 from sot_tui.git.worktrees import join_names_with_limit
 from sot_tui.notify import settings as push_settings
-from sot_tui.servers import guards, lfs, proposing, secrets, sending
+from sot_tui.servers import first_copy, guards, lfs, secrets, sending
 from sot_tui.servers.secrets import CopiedFiles
 from sot_tui.servers.sending import ProjectBranch
 from sot_tui.servers.surveying import fingerprint_list
@@ -106,7 +106,7 @@ def warn_of_clone(server: Server, own_folder: str, clone: str, base: str, list_p
     if not (survey.commits and runner.read_git(branch.project, *known)):
         return []
     lacks = []
-    if count := proposing.count_unsent_commits(branch, survey):
+    if count := first_copy.count_unsent_commits(branch, survey):
         lacks.append(warnings.warn_of_clones_commits(server.name, base, count, branch.name))
     own_list = fingerprint_list(f"{branch.project}/{list_path}")
     if own_list and survey.list_fingerprint not in {None, own_list}:

@@ -111,7 +111,7 @@ class Secrets(NamedTuple):
         return ", ".join((*self.files, *(["your phone's address"] if self.has_phone else [])))
 
 
-class CopyProposal(Record):
+class CopyLocation(Record):
     """Where a project is on a server, or where it could go."""
 
     folder: str

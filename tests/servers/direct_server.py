@@ -8,7 +8,7 @@ import pytest
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.git.copies import ProjectCopy
 from sot_tui.git.merges.context import MergeContext
-from sot_tui.servers import creating, links, proposing, receiving, sending, surveying
+from sot_tui.servers import creating, first_copy, links, receiving, sending, surveying
 from sot_tui.servers.connection import Server
 from sot_tui.servers.values import SurveyQuestion
 from tests.worktrees.e2e.test_worktrees import PERSON
@@ -48,19 +48,19 @@ class DirectServer(Server):
     def find_link(self):
         return links.find_link_of_project(os.environ, self.find_branch().project, self.name)
 
-    def propose(self):
-        return proposing.propose_copy(self, self.find_branch())
+    def locate_copy(self):
+        return first_copy.locate_copy(self, self.find_branch())
 
     def count_unsent(self, name="main"):
-        return proposing.count_unsent_commits(self.find_branch(name), self.survey(SurveyQuestion("~/shop", name)))
+        return first_copy.count_unsent_commits(self.find_branch(name), self.survey(SurveyQuestion("~/shop", name)))
 
     def send(self, name="main", **options):
         """Send a branch as a plan does."""
-        proposal = self.propose()
+        proposal = self.locate_copy()
         if proposal.is_ready:
             sending.send_branch(self, self.find_link(), self.find_branch(name), **options)
         else:
-            proposing.create_copy(self, self.find_branch(name), proposal.folder)
+            first_copy.create_copy(self, self.find_branch(name), proposal.folder)
 
     def has_arrived(self, name="main"):
         """Return whether the copy has the branch, with all of its objects and a clean checkout."""

@@ -30,7 +30,7 @@ def send_and_count(server, branch="main", **options):
 
 def test_first_proposal_counts_the_whole_history(server):
     server.sh(MANY_COMMITS + "git replace --graft HEAD~")
-    assert "Your main, with 211 commits" in dict(server.propose().describe())["Sends"]
+    assert "Your main, with 211 commits" in dict(server.locate_copy().describe())["Sends"]
     assert send_and_count(server) == 211
 
 
@@ -67,7 +67,7 @@ def test_servers_own_commits_do_not_make_the_history_travel_again(server, own_wo
 def shallow(server):
     server.sh("save one; git branch old; save two; save three; git checkout -q old; save four; git checkout -q main")
     server.sh("mv shop origin; git clone -q --depth 2 file://$PWD/origin shop", at=server.project.parent)
-    assert (server.propose().commit_count, send_and_count(server)) == (2, 2)
+    assert (server.locate_copy().commit_count, send_and_count(server)) == (2, 2)
     return server
 
 

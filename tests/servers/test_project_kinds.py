@@ -96,7 +96,7 @@ def make_partial_clone(server, other_machines, object_filter):
 @pytest.mark.parametrize("object_filter", ["blob:none", "tree:0"])
 def test_partial_clone_downloads_its_history_from_its_own_remote(server, other_machines, object_filter):
     forge = make_partial_clone(server, other_machines, object_filter)
-    assert "Downloads from origin" in dict(server.propose().describe())["First"]
+    assert "Downloads from origin" in dict(server.locate_copy().describe())["First"]
     server.send()
     assert server.has_arrived()
 

@@ -10,7 +10,7 @@ from sot_tui.fleet.planned.warnings.values import PlanWarning
 from sot_tui.servers.arrival_values import Arrival
 from sot_tui.servers.values import (
     BranchUpdate,
-    CopyProposal,
+    CopyLocation,
     Secrets,
     Survey,
     SurveyQuestion,
@@ -39,13 +39,13 @@ class FindSentProject(Command[SentProject], name="find_sent_project", access=REA
 
 
 @frozen
-class ProposedCopy(ResultWithErrorField):
-    proposal: CopyProposal | None = None
+class LocatedCopy(ResultWithErrorField):
+    proposal: CopyLocation | None = None
     error: str = ""
 
 
 @frozen
-class ProposeCopy(UsesCallerEnvironment, Command[ProposedCopy], name="propose_copy", if_refused=""):
+class LocateCopy(UsesCallerEnvironment, Command[LocatedCopy], name="propose_copy", if_refused=""):
     """Find the project's copy on a machine, or a folder for one. Nothing is sent."""
 
     root: str

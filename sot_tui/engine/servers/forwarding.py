@@ -15,7 +15,7 @@ from sot_tui.base.plurals import pluralize
 from sot_tui.engine.client import PlanTasks, TaskPlan
 from sot_tui.fleet.planned.warnings import servers as server_warnings
 from sot_tui.fleet.planned.warnings.project import BASE_FAILS, BASE_LACKS, FILES, NOT_APPROVED, SETUP
-from sot_tui.servers import guards, links, plan_warnings, proposing, secrets, sending
+from sot_tui.servers import first_copy, guards, links, plan_warnings, secrets, sending
 from sot_tui.servers.links import Link
 from sot_tui.servers.sending import ProjectBranch
 from sot_tui.servers.values import SurveyQuestion
@@ -59,7 +59,7 @@ def forward_plan(server: Server, request: PlanTasks, draft: TaskPlan, attachment
     repeated = [NOT_APPROVED.get(key) for key, value in own_settings if value]
     warnings = tuple(warning for warning in warnings if warning not in repeated)
     if plan.base and not is_current:
-        unsent = pluralize(proposing.count_unsent_commits(branch, survey), "new commit")
+        unsent = pluralize(first_copy.count_unsent_commits(branch, survey), "new commit")
         plan = replace(plan, base=f"your {branch.name}, which is sent with the plan ({unsent})")
     if plan.reading and draft.reading:  # the list keeps its path and text as they are here
         source = draft.reading.source.replace(run=plan.reading.source.run, nested=plan.reading.source.nested)
@@ -68,7 +68,7 @@ def forward_plan(server: Server, request: PlanTasks, draft: TaskPlan, attachment
 
 
 def _preview_without_copy(server: Server, branch: ProjectBranch, draft: TaskPlan) -> TaskPlan:
-    folder = proposing.propose_copy(server, branch).folder
+    folder = first_copy.locate_copy(server, branch).folder
     files = secrets.list_copied_files(branch.project)
     survey = server.survey(SurveyQuestion(folder, branch.name, files.sendable))
     about_list = (warning for warning in draft.warnings if warning.topic not in {FILES.topic, SETUP.topic})

@@ -11,7 +11,7 @@ from sot_tui.engine.client import (
     FetchOffer,
     FindSentProject,
     LandOffer,
-    ProposeCopy,
+    LocateCopy,
     SendBranches,
     SendProject,
     SendSecrets,
@@ -45,7 +45,7 @@ async def _talk_to_server(context: CommandContext, command: Any) -> Any:
     return await run_in_worker(context, command.spec.result, command)
 
 
-command_handler(ProposeCopy, rescan=False)(_talk_to_server)
+command_handler(LocateCopy, rescan=False)(_talk_to_server)
 command_handler(SendProject, log=EventTopic.MERGE, rescan=False)(_talk_to_server)
 command_handler(SendSecrets, log=EventTopic.OPERATOR, rescan=False)(_talk_to_server)
 command_handler(TakeBackSecrets, rescan=False)(_talk_to_server)

@@ -14,9 +14,9 @@ from sot_tui.engine.client import (
     FetchedArrival,
     FetchOffer,
     LandOffer,
+    LocateCopy,
+    LocatedCopy,
     PlanTasks,
-    ProposeCopy,
-    ProposedCopy,
     ReceiveBranch,
     SecretsTakenBack,
     SendBranches,
@@ -29,7 +29,7 @@ from sot_tui.engine.client import (
 from sot_tui.engine.jobs.worker_main import WorkerConnection, receive_and_run_one_task
 from sot_tui.engine.servers.forwarding import forward_plan
 from sot_tui.git.merges.context import MergeContext
-from sot_tui.servers import plan_warnings, proposing, receiving, secrets, sending
+from sot_tui.servers import first_copy, plan_warnings, receiving, secrets, sending
 from sot_tui.servers.connection import Server
 from sot_tui.servers.fetching import FetchedOffer
 
@@ -50,10 +50,10 @@ def _run_command(engine: WorkerConnection, task: dict[str, Any]) -> object:
             return CloneWarnings(tuple(found))
         if isinstance(command, TakeBackSecrets):
             return SecretsTakenBack(*secrets.take_back_secrets(server))
-        if isinstance(command, ProposeCopy):
-            return ProposedCopy(proposing.propose_copy(server, sending.find_branch(command.root, command.base)))
+        if isinstance(command, LocateCopy):
+            return LocatedCopy(first_copy.locate_copy(server, sending.find_branch(command.root, command.base)))
         if isinstance(command, SendProject):
-            link = proposing.create_copy(server, sending.find_branch(command.root, command.base), command.folder)
+            link = first_copy.create_copy(server, sending.find_branch(command.root, command.base), command.folder)
             return CommandOutcome(succeeded=True, message=f"Sent {link.project} to {link.machine}:{link.copy}")
         return _run_with_copy(context, server, command)
 

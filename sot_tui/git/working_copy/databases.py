@@ -31,7 +31,7 @@ def list_database_variables(top: str, name: str) -> list[str]:
 
 
 def describe_withheld_files(top: str, names: Iterable[str]) -> str:
-    """Say why a proposal leaves out those of the files that name a database. Return "" if none does."""
+    """Say why a suggestion leaves out those of the files that name a database. Return "" if none does."""
     settings = _name_settings(top, names)
     return f"Not copied, so that tests cannot write to your own database: {settings}" if settings else ""
 

@@ -4,7 +4,7 @@ import os
 import re
 
 from sot_tui.base.records import Record
-from sot_tui.git.working_copy.toolchains import LANGUAGES, TOOLCHAINS, ProjectFolder, ProposedCommands
+from sot_tui.git.working_copy.toolchains import LANGUAGES, TOOLCHAINS, ProjectFolder, SuggestedCommands
 
 _TOP_FOLDER = "the project's folder"
 _NOT_PARTS = re.compile(
@@ -21,7 +21,7 @@ class ProjectPart(Record):
     folder: str
     language: str
     manifest: str
-    commands: ProposedCommands
+    commands: SuggestedCommands
 
     def holds(self, path: str) -> bool:
         """Return whether a path, relative to the project's top, is in this part's folder or below it."""
@@ -41,7 +41,7 @@ def find_parts(root: ProjectFolder) -> list[ProjectPart]:
             names = [name for name in names if name in root.files]
             if names and tool.language not in covered:
                 covered.add(tool.language)
-                commands = tool.propose(root.enter(path))
+                commands = tool.suggest(root.enter(path))
                 if commands.check or not any(part.language == tool.language and part.holds(path) for part in parts):
                     parts.append(_share_environment(root, ProjectPart(path, tool.language, names[0], commands), parts))
     return parts
@@ -63,7 +63,7 @@ def _share_environment(root: ProjectFolder, inner: ProjectPart, parts: list[Proj
             shared = f"{os.path.relpath(outer.folder or '.', inner.folder)}/{_OWN_ENVIRONMENT}"
             texts = (setup.partition(" && ")[2], check, install)
             setup, check, install = (text.replace(_OWN_ENVIRONMENT, shared, 1) for text in texts)
-            return inner.replace(commands=ProposedCommands(setup, check, install=install))
+            return inner.replace(commands=SuggestedCommands(setup, check, install=install))
     return inner
 
 

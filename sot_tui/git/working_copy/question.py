@@ -11,16 +11,16 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.git import ignored_files, project, repos, runner, worktrees
 from sot_tui.git.working_copy import approval, databases, disposable, setup_command
 from sot_tui.git.working_copy.instruction_files import list_untracked_instructions
-from sot_tui.git.working_copy.proposal import propose_commands
 from sot_tui.git.working_copy.scripts import list_scripts
+from sot_tui.git.working_copy.suggested_setup import suggest_setup
 from sot_tui.git.working_copy.toolchains import ProjectFolder, read_project_folder
-from sot_tui.git.working_copy.values import OfferedStep, ProjectQuestion, ProjectRecipe
+from sot_tui.git.working_copy.values import OptionalStep, ProjectQuestion, ProjectRecipe
 
 _LOCAL_SETTINGS = re.compile(r"(?:^|/)(?:\.env(?:\.[^/]+)?|[^/]+\.env|\.envrc|\.npmrc|\.dev\.vars|local_settings\.py)$")
 """A file of local settings, such as `.env.local` or `app/local_settings.py`."""
 _NOT_FOR_WORKTREES = re.compile(r"(?:^|[/.])(?:prod|production|bak|old|swp)(?:\.[^/]*)?$")
 """A production or backup version of such a file, such as `.env.production` or `.env.bak`."""
-_MAX_PROPOSED_FILES = 20
+_MAX_SUGGESTED_FILES = 20
 
 
 class MissingSetting(NamedTuple):
@@ -40,9 +40,9 @@ def get_recipe(settings: project.ProjectSettings) -> ProjectRecipe:
 
 
 def read_question(folder: str, *, only_if_due: bool = False) -> ProjectQuestion:
-    """Read a project's settings, and propose those that were never set. Raises SotError or OSError.
+    """Read a project's settings, and suggest those that were never set. Raises SotError or OSError.
 
-    With `only_if_due`, nothing is proposed once the user has answered.
+    With `only_if_due`, nothing is suggested once the user has answered.
     """
     top = ignored_files.find_source_checkout(folder)
     common = repos.find_common_git_folder(folder)
@@ -53,16 +53,16 @@ def read_question(folder: str, *, only_if_due: bool = False) -> ProjectQuestion:
     proposed = current
     warnings: list[str] = []
     notes: list[str] = []
-    offers: list[OfferedStep] = []
-    is_proposing = not (only_if_due and settings.was_asked)
+    offers: list[OptionalStep] = []
+    is_suggesting = not (only_if_due and settings.was_asked)
     is_approved = all(approval.is_approved(common, command) for command in _list_commands(current))
     # When there is nothing to ask, listing a large project's files would only cost time.
-    root = read_project_folder(top) if is_proposing or not is_approved else ProjectFolder(top, frozenset())
-    if is_proposing:
-        proposal = propose_commands(root)
+    root = read_project_folder(top) if is_suggesting or not is_approved else ProjectFolder(top, frozenset())
+    if is_suggesting:
+        suggestion = suggest_setup(root)
         local_files = _list_local_files(top)
-        guesses = {"copy": _propose_files(top, local_files), "setup": proposal.setup, "check": proposal.check}
-        # Only a setting that was never stored is proposed. A stored empty value means that the user wants none.
+        guesses = {"copy": _suggest_files(top, local_files), "setup": suggestion.setup, "check": suggestion.check}
+        # Only a setting that was never stored is suggested. A stored empty value means that the user wants none.
         proposed = current.replace(**{key: value for key, value in guesses.items() if f"sot-tui.{key}" not in stored})
         patterns = (
             ignored_files.list_copy_patterns(top) if proposed.copy == current.copy else shlex.split(proposed.copy)
@@ -70,10 +70,10 @@ def read_question(folder: str, *, only_if_due: bool = False) -> ProjectQuestion:
         copied = ignored_files.list_files_to_copy(top, patterns)
         warnings.append(databases.describe_shared_database(top, copied))
         warnings.append(databases.describe_withheld_files(top, (name for name in local_files if name not in copied)))
-        offers = proposal.offers
+        offers = suggestion.optional_steps
         if (proposed.setup, proposed.check) != (current.setup, current.check) or not proposed.check:
-            warnings.append(proposal.unchecked)
-            notes = proposal.notes
+            warnings.append(suggestion.unchecked)
+            notes = suggestion.notes
     scripts = [script.describe() for command in _list_commands(proposed) for script in list_scripts(root, command)]
     return ProjectQuestion(
         top,
@@ -106,10 +106,10 @@ def _list_local_files(top: str) -> list[str]:
     return list(filter(str.isprintable, names))
 
 
-def _propose_files(top: str, local_files: list[str]) -> str:
+def _suggest_files(top: str, local_files: list[str]) -> str:
     # Tests and migrations that nobody has read would run against that database.
     names = [name for name in local_files if not databases.list_database_variables(top, name)]
-    return shlex.join(re.sub(r"[][*?\\!#]", r"\\\g<0>", name) for name in names[:_MAX_PROPOSED_FILES])
+    return shlex.join(re.sub(r"[][*?\\!#]", r"\\\g<0>", name) for name in names[:_MAX_SUGGESTED_FILES])
 
 
 def save_answer(

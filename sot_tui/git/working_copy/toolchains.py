@@ -128,8 +128,8 @@ LANGUAGES = {
 }
 
 
-class ProposedCommands(NamedTuple):
-    """The shell commands that a toolchain proposes for one folder. An empty command means that there is none."""
+class SuggestedCommands(NamedTuple):
+    """The shell commands that a toolchain suggests for one folder. An empty command means that there is none."""
 
     setup: str = ""
     check: str = ""
@@ -140,13 +140,13 @@ class ProposedCommands(NamedTuple):
 
 
 class Toolchain(Record):
-    """One package manager: how to recognize it, what to propose for it, and how to regenerate its lock files."""
+    """One package manager: how to recognize it, what to suggest for it, and how to regenerate its lock files."""
 
     language: str
     """Of each language, the first toolchain that matches is used."""
     markers: tuple[str, ...]
     """The toolchain matches a folder that tracks one of these files."""
-    propose: Callable[[ProjectFolder], ProposedCommands]
+    suggest: Callable[[ProjectFolder], SuggestedCommands]
     lock_files: tuple[str, ...] = ()
     relock: str = ""
     """The command that brings a lock file in line with its manifests, without upgrading anything."""
@@ -172,8 +172,8 @@ def _choose_python_tests(folder: ProjectFolder) -> str:
     return "-m pytest"
 
 
-def _propose_uv(folder: ProjectFolder) -> ProposedCommands:
-    """Propose `uv sync` with the test extras and groups. It adds pytest if the lock file lacks that."""
+def _suggest_uv(folder: ProjectFolder) -> SuggestedCommands:
+    """Suggest `uv sync` with the test extras and groups. It adds pytest if the lock file lacks that."""
     options = [f"--extra {name}" for name in folder.test_extras]
     options += [f"--group {name}" for name in folder.list_test_groups("dependency-groups") if name != "dev"]
     is_workspace = bool(folder.read_table("pyproject.toml", "tool", "uv", "workspace"))
@@ -186,28 +186,28 @@ def _propose_uv(folder: ProjectFolder) -> ProposedCommands:
     if "pytest" in tests and '"pytest"' not in folder.read("uv.lock"):
         setup += " && uv pip install pytest"  # not `uv run --with`, since a confined check cannot download
     check = f"uv run python {tests}" if tests else ""
-    return ProposedCommands(setup, check, is_workspace, "uv pip install")
+    return SuggestedCommands(setup, check, is_workspace, "uv pip install")
 
 
-def _propose_poetry(folder: ProjectFolder) -> ProposedCommands:
+def _suggest_poetry(folder: ProjectFolder) -> SuggestedCommands:
     extras = "".join(f" -E {name}" for name in folder.test_extras)
     tests = _choose_python_tests(folder)
     # An environment in Poetry's own folder would outlive the worktree.
     setup = f"POETRY_VIRTUALENVS_IN_PROJECT=1 poetry install{extras}"
     check = f"poetry run python {tests}" if tests else ""
-    return ProposedCommands(setup, check, install="poetry run pip install")
+    return SuggestedCommands(setup, check, install="poetry run pip install")
 
 
-def _propose_pip(folder: ProjectFolder) -> ProposedCommands:
-    """Propose a venv with all that the tests may need, unless the folder turns out to use Poetry or uv.
+def _suggest_pip(folder: ProjectFolder) -> SuggestedCommands:
+    """Suggest a venv with all that the tests may need, unless the folder turns out to use Poetry or uv.
 
     That is the requirements files, the project itself if it can be installed, its test groups, and pytest. What tox
     installs is added only if the project names no test dependencies elsewhere.
     """
     if folder.read_table("pyproject.toml", "tool", "poetry"):
-        return _propose_poetry(folder)
+        return _suggest_poetry(folder)
     if os.path.exists(f"{folder.path}/uv.lock"):  # libraries often do not track it
-        return _propose_uv(folder)
+        return _suggest_uv(folder)
     lists = sorted(filter(_REQUIREMENTS.fullmatch, folder.files))
     wanted = [word for name in lists for word in ("-r", name)]
     manifest = folder.read_table("pyproject.toml")
@@ -229,7 +229,7 @@ def _propose_pip(folder: ProjectFolder) -> ProposedCommands:
     if wanted:
         setup += f" && {install} {shlex.join(wanted)}"
     check = f"{venv}/bin/python {tests}" if tests else ""
-    return ProposedCommands(setup, check, install=install)
+    return SuggestedCommands(setup, check, install=install)
 
 
 def _list_tox_requirements(folder: ProjectFolder) -> list[str]:
@@ -243,8 +243,8 @@ def _list_requirements(table: dict[str, Any], groups: tuple[str, ...] = _TEST_GR
     return [item for items in lists for item in items if isinstance(item, str) and item[:1].isalnum()]
 
 
-def _propose_node(folder: ProjectFolder, install: str, test: str, test_workspaces: str) -> ProposedCommands:
-    """Propose the install, and the top's test script. Without one, propose the tests of a workspace's members."""
+def _suggest_node(folder: ProjectFolder, install: str, test: str, test_workspaces: str) -> SuggestedCommands:
+    """Suggest the install, and the top's test script. Without one, suggest the tests of a workspace's members."""
 
     def has_tests(manifest: str) -> bool:
         script = folder.read_table(manifest, "scripts").get("test")
@@ -258,43 +258,43 @@ def _propose_node(folder: ProjectFolder, install: str, test: str, test_workspace
         check = test
     elif any(map(has_tests, members)):
         check = test_workspaces
-    return ProposedCommands(install, check, is_workspace)
+    return SuggestedCommands(install, check, is_workspace)
 
 
-def _node(install: str, test: str, test_workspaces: str) -> Callable[[ProjectFolder], ProposedCommands]:
-    return lambda folder: _propose_node(folder, install, test, test_workspaces)
+def _node(install: str, test: str, test_workspaces: str) -> Callable[[ProjectFolder], SuggestedCommands]:
+    return lambda folder: _suggest_node(folder, install, test, test_workspaces)
 
 
-def _propose_bun(folder: ProjectFolder) -> ProposedCommands:
-    commands = _propose_node(folder, "bun install --frozen-lockfile", "bun run test", "bun run --filter '*' test")
+def _suggest_bun(folder: ProjectFolder) -> SuggestedCommands:
+    commands = _suggest_node(folder, "bun install --frozen-lockfile", "bun run test", "bun run --filter '*' test")
     has_tests = any(re.search(r"[._](?:test|spec)\.[jt]sx?$", name) for name in folder.files)
     return commands._replace(check="bun test") if has_tests and not commands.check else commands
 
 
-def _propose_cargo(folder: ProjectFolder) -> ProposedCommands:
+def _suggest_cargo(folder: ProjectFolder) -> SuggestedCommands:
     setup = "cargo fetch --locked" if "Cargo.lock" in folder.files else "cargo fetch"
-    return ProposedCommands(setup, "cargo test --workspace", "workspace" in folder.read_table("Cargo.toml"))
+    return SuggestedCommands(setup, "cargo test --workspace", "workspace" in folder.read_table("Cargo.toml"))
 
 
-def _java(program: str, arguments: str) -> Callable[[ProjectFolder], ProposedCommands]:
-    def propose(folder: ProjectFolder) -> ProposedCommands:
+def _java(program: str, arguments: str) -> Callable[[ProjectFolder], SuggestedCommands]:
+    def suggest(folder: ProjectFolder) -> SuggestedCommands:
         launcher = f"./{program}w" if f"{program}w" in folder.files else program
-        return ProposedCommands("", f"{launcher} {arguments}", covers_members=True)
+        return SuggestedCommands("", f"{launcher} {arguments}", covers_members=True)
 
-    return propose
+    return suggest
 
 
 _NPM_TESTS = ("npm test", "npm test --workspaces --if-present")
 _NPM_LOCKS = ("package-lock.json", "npm-shrinkwrap.json")
 _GRADLE_FILES = ("settings.gradle", "settings.gradle.kts", "build.gradle", "build.gradle.kts")
 TOOLCHAINS = (
-    Toolchain("Python", ("uv.lock",), _propose_uv, ("uv.lock",), "uv lock"),
+    Toolchain("Python", ("uv.lock",), _suggest_uv, ("uv.lock",), "uv lock"),
     Toolchain(
-        "Python", ("poetry.lock",), _propose_poetry,
+        "Python", ("poetry.lock",), _suggest_poetry,
         ("poetry.lock",), "poetry lock $(poetry lock --help | grep -o -m1 -e --no-update)",  # Poetry 1 needs it
     ),
-    Toolchain("Python", ("pyproject.toml", "setup.py", "requirements.txt", "requirements-dev.txt"), _propose_pip),
-    Toolchain("JavaScript", ("bun.lock", "bun.lockb"), _propose_bun),
+    Toolchain("Python", ("pyproject.toml", "setup.py", "requirements.txt", "requirements-dev.txt"), _suggest_pip),
+    Toolchain("JavaScript", ("bun.lock", "bun.lockb"), _suggest_bun),
     Toolchain(
         "JavaScript", ("pnpm-lock.yaml",), _node("pnpm install --frozen-lockfile", "pnpm test", "pnpm -r test"),
         ("pnpm-lock.yaml",), "pnpm install --lockfile-only --no-frozen-lockfile --ignore-scripts",
@@ -313,9 +313,9 @@ TOOLCHAINS = (
         _NPM_LOCKS, "npm install --package-lock-only --ignore-scripts"
     ),
     Toolchain("JavaScript", ("package.json",), _node("npm install --no-package-lock", *_NPM_TESTS)),
-    Toolchain("Rust", ("Cargo.toml",), _propose_cargo, ("Cargo.lock",), "cargo update --workspace"),
+    Toolchain("Rust", ("Cargo.toml",), _suggest_cargo, ("Cargo.lock",), "cargo update --workspace"),
     Toolchain(
-        "Go", ("go.mod",), lambda _: ProposedCommands("go mod download", "go test ./..."), ("go.sum",), "go mod tidy"
+        "Go", ("go.mod",), lambda _: SuggestedCommands("go mod download", "go test ./..."), ("go.sum",), "go mod tidy"
     ),
     Toolchain("Java", ("pom.xml",), _java("mvn", "-B verify")),
     Toolchain("Java", _GRADLE_FILES, _java("gradle", "--no-daemon check")),

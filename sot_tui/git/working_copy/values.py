@@ -17,7 +17,7 @@ class ProjectRecipe(Record):
     teardown: str = ""
 
 
-class OfferedStep(Record):
+class OptionalStep(Record):
     """A command that the user can add to the set-up or the check, such as one that CI runs on every push."""
 
     command: str
@@ -39,13 +39,13 @@ class OfferedStep(Record):
 
 
 class ProjectQuestion(Record):
-    """A project's settings, and the same with proposals for those that are missing. All text is untrusted."""
+    """A project's settings, and the same with suggestions for those that are missing. All text is untrusted."""
 
     folder: str
     current: ProjectRecipe
     proposed: ProjectRecipe
     is_new: bool = False
-    """There is something to propose, and the user has neither accepted nor declined yet."""
+    """There is something to suggest, and the user has neither accepted nor declined yet."""
     is_setup_approved: bool = True
     is_teardown_approved: bool = True
     is_check_approved: bool = True
@@ -54,13 +54,13 @@ class ProjectQuestion(Record):
     """Whether the check runs at each turn's end. None from an engine that cannot do that."""
     finds_untested: bool | None = None
     notes: tuple[str, ...] = ()
-    """What to know before accepting: warnings, what the scripts run, and what the proposal leaves out."""
-    offers: tuple[OfferedStep, ...] = ()
+    """What to know before accepting: warnings, what the scripts run, and what the suggestion leaves out."""
+    offers: tuple[OptionalStep, ...] = ()
     scripts: tuple[str, ...] = ()
     """The entries of `notes` that say what a script runs."""
 
     def prefer(self, own: ProjectQuestion | None) -> ProjectQuestion:
-        """Return the question of a server's copy, proposing each setting that the user's `own` project has."""
+        """Return the question of a server's copy, suggesting each setting that the user's `own` project has."""
         if own is None:
             return self
         wanted = {key: value for key, value in asdict(own.current).items() if value}
@@ -76,7 +76,7 @@ class ProjectQuestion(Record):
     def list_notes_for_terminal(self) -> list[str]:
         """Return the notes, and name the offers, which only a dashboard can tick."""
         chains = (self.proposed.setup, self.proposed.check)
-        unused = ", ".join(offer.command for offer in self.offers if not any(map(offer.is_in, chains)))
+        unused = ", ".join(step.command for step in self.offers if not any(map(step.is_in, chains)))
         if not unused:
             return list(self.notes)
         return [*self.notes, f"Not included, but the dashboard offers to add: {sanitize_line(unused, 500)}"]

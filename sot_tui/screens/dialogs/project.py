@@ -18,7 +18,7 @@ lazy from textual.app import ComposeResult
 lazy from textual.events import Key
 
 from sot_tui.engine.client import AnswerProjectQuestion, ReadProjectQuestion
-from sot_tui.git.working_copy.values import OfferedStep, ProjectQuestion, ProjectRecipe
+from sot_tui.git.working_copy.values import OptionalStep, ProjectQuestion, ProjectRecipe
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import OPENING, BaseScreen
@@ -70,10 +70,10 @@ class _WrappingField(SanitizedTextArea):
                 self.screen.focus_next()
 
 
-def _format_offer(offer: OfferedStep, *, is_ticked: bool) -> Content:
+def _format_step(step: OptionalStep, *, is_ticked: bool) -> Content:
     box = "[x]" if is_ticked else "[ ]"
-    source = show.make_sanitized_content(f"  {offer.source}", "$faint")
-    return show.make_sanitized_content(f"{box} {offer.command}") + source
+    source = show.make_sanitized_content(f"  {step.source}", "$faint")
+    return show.make_sanitized_content(f"{box} {step.command}") + source
 
 
 class ProjectDialog(YesNoDialog[bool]):
@@ -118,8 +118,8 @@ class ProjectDialog(YesNoDialog[bool]):
         suggestion = show.sanitize_for_editing(proposed)
         return FieldDraft.open(self.machine_state, name, folder, about=about, suggestion=suggestion)
 
-    def _get_field(self, offer: OfferedStep) -> _WrappingField:
-        return self._fields[ProjectRecipe.__struct_fields__.index("setup" if offer.setting == "setup" else "check")]
+    def _get_field(self, step: OptionalStep) -> _WrappingField:
+        return self._fields[ProjectRecipe.__struct_fields__.index("setup" if step.setting == "setup" else "check")]
 
     def _leave_choice(self) -> None:
         self.focus_next()
@@ -145,7 +145,7 @@ class ProjectDialog(YesNoDialog[bool]):
             if self._question.offers:
                 with Horizontal(id="project-offers"):
                     yield show.SanitizedTextWidget(show.make_sanitized_content("Also run"), classes="project-label")
-                    labels = (_format_offer(offer, is_ticked=False) for offer in self._question.offers)
+                    labels = (_format_step(step, is_ticked=False) for step in self._question.offers)
                     yield TickList(*labels, compact=True)
             if self._question.notes or self._question.offers:
                 with VerticalScroll(id="project-notes"):
@@ -160,30 +160,30 @@ class ProjectDialog(YesNoDialog[bool]):
             yield KeyHintLine(KeyContext.PROJECT)
 
     @on(OptionList.OptionSelected)
-    def _toggle_offer(self, event: OptionList.OptionSelected) -> None:
-        offer = self._question.offers[event.option_index]
-        field = self._get_field(offer)
-        field.text = show.sanitize_for_editing(offer.toggle_in(field.text))
+    def _toggle_step(self, event: OptionList.OptionSelected) -> None:
+        step = self._question.offers[event.option_index]
+        field = self._get_field(step)
+        field.text = show.sanitize_for_editing(step.toggle_in(field.text))
         field.move_cursor(field.document.end)
         self.query_one("#project-notes").scroll_home(animate=False)  # its scripts are shown first
 
     @on(TextArea.Changed)
-    def _show_added_offers(self) -> None:
+    def _show_added_steps(self) -> None:
         """Tick the offers that the fields contain, and show what those run."""
         scripts = []
         for ticks in self.query(TickList):
-            for index, offer in enumerate(self._question.offers):
-                is_ticked = offer.is_in(self._get_field(offer).text)
-                ticks.replace_option_prompt_at_index(index, _format_offer(offer, is_ticked=is_ticked))
+            for index, step in enumerate(self._question.offers):
+                is_ticked = step.is_in(self._get_field(step).text)
+                ticks.replace_option_prompt_at_index(index, _format_step(step, is_ticked=is_ticked))
                 if is_ticked:
-                    scripts += [script for script in offer.scripts if script not in self._question.notes]
+                    scripts += [script for script in step.scripts if script not in self._question.notes]
         for widget in self.query("#project-scripts").results(show.SanitizedTextWidget):
             widget.display = bool(scripts)
             widget.set_content(Content("\n").join(map(show.make_sanitized_content, dict.fromkeys(scripts))))
         self.call_after_refresh(self.refresh_on_clock_tick)
 
     def on_mount(self) -> None:
-        self._show_added_offers()
+        self._show_added_steps()
         for field, draft in zip(self._fields, self._drafts.values(), strict=True):
             field.keep_as(draft)
             field.move_cursor(field.document.end)

@@ -26,7 +26,7 @@ from sot_tui.screens.text_box.field_draft import note_restored
 lazy from sot_tui.fleet.merges import MergeQueueEntry
 lazy from sot_tui.fleet.overview import AgentListEntry
 lazy from sot_tui.fleet.values.states import State
-lazy from sot_tui.screens.merges.proposal import PlannedMerge
+lazy from sot_tui.screens.merges.model import PlannedMerge
 lazy from sot_tui.screens.window_state import MachineState
 
 _TICKING_SECS = 0.2
@@ -61,8 +61,8 @@ class CommitDialog(LandingDialog):
         self._follows_commit = follow
         self._is_tentative = is_tentative
         self._open_merge = open_merge
-        self._proposal.method = MERGE
-        self._proposal.commits_leftovers = True
+        self._model.method = MERGE
+        self._model.commits_leftovers = True
         self._files = FileChoice(machine_state, self._choose_files)
         self._frame = CommitFrame(self._files)
         self._hint = ""
@@ -75,7 +75,7 @@ class CommitDialog(LandingDialog):
 
     @property
     def _plan(self) -> PlannedMerge | None:
-        return next(iter(self._proposal.planned_merges), None)
+        return next(iter(self._model.planned_merges), None)
 
     def _list_agents(self) -> list[AgentListEntry]:
         plan = self._plan
@@ -91,15 +91,15 @@ class CommitDialog(LandingDialog):
         if not await self._wait_until_engine_has_decisions():
             self.dismiss(result=False)
             return
-        request = PreviewMerges(self._agents, self._into, files=self._proposal.files)
+        request = PreviewMerges(self._agents, self._into, files=self._model.files)
         result = await self.machine_state.client.run_command(request)
-        if self._proposal.differs_apart_from_own_commit(result.previews):
+        if self._model.differs_apart_from_own_commit(result.previews):
             self._output = MergeOutputTail()  # it is shown in place of the commands, which may be others now
-        self._proposal.set_merge_previews(result.previews)
+        self._model.set_merge_previews(result.previews)
         plan = self._plan
         if self._is_tentative and result.previews and self._correct_opening():
             return
-        if plan and not self._proposal.is_in_place and self.is_active:
+        if plan and not self._model.is_in_place and self.is_active:
             self._switch_to_merge(self._agents, self._into)
             return
         if plan:
@@ -115,7 +115,7 @@ class CommitDialog(LandingDialog):
         self._is_tentative = False
         plan = self._plan
         if plan and plan.preview.has_files_to_commit:
-            if self._proposal.is_in_place:
+            if self._model.is_in_place:
                 return False
             self._into = plan.shown.branch
             self.call_later(self.action_reload)
@@ -163,7 +163,7 @@ class CommitDialog(LandingDialog):
 
     def _choose_files(self, names: tuple[str, ...]) -> None:
         self._hint = ""
-        self._proposal.files = names
+        self._model.files = names
         self._replan_for_choice()
 
     def action_commit(self) -> None:
@@ -225,8 +225,8 @@ class CommitDialog(LandingDialog):
 
     def _explain_why_commit_cannot_start(self) -> str:
         plan = self._plan
-        if plan is None or not self._proposal.is_in_place:
-            return self._proposal.reason_no_merge_can_start or "There is nothing to commit"
+        if plan is None or not self._model.is_in_place:
+            return self._model.reason_no_merge_can_start or "There is nothing to commit"
         if not self._files.ticked:
             return "Tick the files to commit"
         if plan.description.blocker:

@@ -10,7 +10,7 @@ from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, UserAction, actions_for_context
 from sot_tui.screens.merges.plan_text import LABEL_CELLS
 lazy from sot_tui.fleet.overview import AgentListEntry
-lazy from sot_tui.screens.merges.proposal import PlannedMerge
+lazy from sot_tui.screens.merges.model import PlannedMerge
 
 _KEY_WORDS = {
     "confirm": ("commit", "Run the check, and commit the ticked files."),

@@ -15,8 +15,8 @@ from sot_tui.git.merges.plan import MERGE, SQUASH
 from sot_tui.screens import show
 from sot_tui.screens.dialogs.yes_no import ActionButton
 from sot_tui.screens.merges import file_choice
+from sot_tui.screens.merges.model import VERBS, MergeDialogModel
 from sot_tui.screens.merges.plan_text import LABEL_CELLS, format_edit_hint
-from sot_tui.screens.merges.proposal import VERBS, MergeProposal
 from sot_tui.screens.text_box.field_draft import FieldDraft
 from sot_tui.screens.widgets.field import TextField
 from sot_tui.screens.widgets.radio_choice import RadioGroup, RadioOption
@@ -42,15 +42,15 @@ def open_commit_draft(machine: MachineState, field: str, plan: UserConfirmedMerg
 
 
 class MergeForm(Vertical):
-    """The merge dialog's option fields. Each edit updates the `MergeProposal`, and calls `changed` or `replan`."""
+    """The merge dialog's option fields. Each edit updates the `MergeDialogModel`, and calls `changed` or `replan`."""
 
     def __init__(
-        self, machine: MachineState, proposal: MergeProposal, changed: Callable[[], None], replan: Callable[[], None]
+        self, machine: MachineState, model: MergeDialogModel, changed: Callable[[], None], replan: Callable[[], None]
     ) -> None:
         super().__init__(id="merge-form")
         self._machine = machine
         self._drafts: list[tuple[str, FieldDraft]] = []
-        self._proposal = proposal
+        self._model = model
         self._changed = changed
         self._replan = replan
         self._files = file_choice.FileChoice(machine, self._set_files)
@@ -89,29 +89,29 @@ class MergeForm(Vertical):
 
     def show_applicable_fields(self, width: int) -> int:
         """Show only the fields that are relevant to the planned merges, and return their total height in lines."""
-        proposal = self._proposal
-        if proposal.is_summary:
+        model = self._model
+        if model.is_summary:
             return 0
-        is_queued = not proposal.hands_over
+        is_queued = not model.opens_pull_requests
         methods = self._list_available_merge_methods()
         self._method.add_options(methods)
-        self._method.set_selected(proposal.method)
-        self._leftovers.set_selected("commit" if proposal.commits_leftovers else "leave")
-        self._clean_up.set_selected("clean" if proposal.clean else "keep")
-        target = show.sanitize(proposal.target_branches_text) or "choose …"
+        self._method.set_selected(model.method)
+        self._leftovers.set_selected("commit" if model.commits_leftovers else "leave")
+        self._clean_up.set_selected("clean" if model.clean else "keep")
+        target = show.sanitize(model.target_branches_text) or "choose …"
         if target != str(self._target.label):
             self._target.label = Content(target)
             self._target.refresh(layout=True)
         visible = {
-            self._method: proposal.has_commits,
-            self._message: proposal.has_commits and proposal.is_for_single_agent and proposal.method == SQUASH,
-            self._target: any(preview.branches for preview in proposal.previews),
-            self._clean_up: is_queued and proposal.has_commits and proposal.can_remove_a_worktree,
-            self._leftovers: is_queued and bool(proposal.previews_with_uncommitted_work),
-            self._ignored: is_queued and proposal.clean and proposal.has_ignored_files,
+            self._method: model.has_commits,
+            self._message: model.has_commits and model.is_for_single_agent and model.method == SQUASH,
+            self._target: any(preview.branches for preview in model.previews),
+            self._clean_up: is_queued and model.has_commits and model.can_remove_a_worktree,
+            self._leftovers: is_queued and bool(model.previews_with_uncommitted_work),
+            self._ignored: is_queued and model.clean and model.has_ignored_files,
         }
-        plan = proposal.previews[0].shown if proposal.is_for_single_agent else None
-        files = proposal.previews[0].files if plan and is_queued and proposal.commits_leftovers else ()
+        plan = model.previews[0].shown if model.is_for_single_agent else None
+        files = model.previews[0].files if plan and is_queued and model.commits_leftovers else ()
         if plan:
             self._files.show_files(files, plan.folder)
             if self._message.draft is None:
@@ -141,62 +141,62 @@ class MergeForm(Vertical):
 
         A field that is no longer needed is only hidden, so it keeps its text.
         """
-        proposal = self._proposal
+        model = self._model
         wanted = (
-            proposal.previews_with_uncommitted_work if proposal.commits_leftovers and not proposal.hands_over else []
+            model.previews_with_uncommitted_work if model.commits_leftovers and not model.opens_pull_requests else []
         )
         for preview in wanted:
             if preview.shown and preview.agent not in self._commit_lines:
-                text = show.sanitize(proposal.commit_messages[preview.agent])
+                text = show.sanitize(model.commit_messages[preview.agent])
                 draft = self._open_draft("commit-subject", preview.shown, text)
-                proposal.commit_messages[preview.agent] = draft.text
+                model.commit_messages[preview.agent] = draft.text
                 field = TextField(name=preview.agent, compact=True).keep_as(draft)
                 hint = show.SanitizedTextWidget(Content(format_edit_hint()), classes="merge-hint")
                 line = _build_labelled_form_row(
-                    "Commit as" if proposal.is_for_single_agent else proposal.get_name(preview), field, hint
+                    "Commit as" if model.is_for_single_agent else model.get_name(preview), field, hint
                 )
                 self._commit_messages.mount(self._commit_lines.setdefault(preview.agent, line))
         for agent, line in self._commit_lines.items():
             line.display = any(preview.agent == agent for preview in wanted)
-        self._commit_messages.set_class(not proposal.is_for_single_agent, "several")
+        self._commit_messages.set_class(not model.is_for_single_agent, "several")
         self._commit_messages.display = bool(wanted)
         return min(len(wanted), _MAX_MESSAGE_ROWS)
 
     def _list_available_merge_methods(self) -> list[RadioOption]:
-        return [RadioOption(method, VERBS[method].lower()) for method in self._proposal.available_methods]
+        return [RadioOption(method, VERBS[method].lower()) for method in self._model.available_methods]
 
     def select_next_method(self) -> None:
-        self._set_method(dict(pairwise(self._proposal.available_methods)).get(self._proposal.method, MERGE))
+        self._set_method(dict(pairwise(self._model.available_methods)).get(self._model.method, MERGE))
 
     def _set_method(self, method: str) -> None:
-        self._proposal.choose_method(method)
-        if self._proposal.needs_request_plans == self._proposal.is_planned_for_request:
+        self._model.choose_method(method)
+        if self._model.needs_request_plans == self._model.is_planned_for_request:
             self._changed()
         else:
             self._replan()
 
     def _set_uncommitted_work_choice(self, key: str) -> None:
-        self._proposal.commits_leftovers = key == "commit"
+        self._model.commits_leftovers = key == "commit"
         self._changed()
 
     def _set_worktree_clean_up_choice(self, key: str) -> None:
-        self._proposal.clean = key == "clean"
+        self._model.clean = key == "clean"
         self._changed()
 
     def _set_ignored_files_choice(self, key: str) -> None:
-        self._proposal.deletes_ignored = key == "delete"
+        self._model.deletes_ignored = key == "delete"
         self._replan()
 
     def _set_files(self, names: tuple[str, ...]) -> None:
-        self._proposal.files = names
+        self._model.files = names
         self._replan()
 
     @on(Input.Changed)
     def _store_typed_commit_message(self, event: Input.Changed) -> None:
         if event.input.name:
-            self._proposal.commit_messages[event.input.name] = event.value
+            self._model.commit_messages[event.input.name] = event.value
         else:
-            self._proposal.message = event.value
+            self._model.message = event.value
         self._changed()
 
     @on(Input.Submitted)

@@ -27,7 +27,7 @@ from sot_tui.screens.base_screen import OPENING
 from sot_tui.screens.dialogs import project
 from sot_tui.screens.dialogs.yes_no import YesNoDialog
 from sot_tui.screens.merges import follow_up, unblocking
-from sot_tui.screens.merges.proposal import MergeProposal
+from sot_tui.screens.merges.model import MergeDialogModel
 from sot_tui.screens.merges.target_picker import TargetBranchPicker
 from sot_tui.screens.merges.way_on import WayOn, find_way_on, find_way_past_rivals
 lazy from sot_tui.fleet.overview import AgentListEntry
@@ -46,7 +46,7 @@ _ACTIONS_ON_PLAN = frozenset(
 class LandingDialog(YesNoDialog[bool]):
     """A dialog whose subclass fetches and draws the plan.
 
-    `_proposal` holds the plans and the user's choices. `_busy_text` is set while the engine plans or merges, and is
+    `_model` holds the plans and the user's choices. `_busy_text` is set while the engine plans or merges, and is
     then both the status line and the reason for refusing most actions. `_running_batch` is set while the dialog follows
     its merge. After a failure, the dialog keeps the output and plans again, so that the user can retry.
     """
@@ -62,7 +62,7 @@ class LandingDialog(YesNoDialog[bool]):
         super().__init__(machine_state)
         self._agents = tuple(machine_state.resolve_key(key)[1] for key in keys)
         self._into = into
-        self._proposal = MergeProposal()
+        self._model = MergeDialogModel()
         self._busy_text = self.PLANNING
         self._error = ""
         self._running_batch = ""
@@ -76,7 +76,7 @@ class LandingDialog(YesNoDialog[bool]):
         self.set_interval(OUTPUT_POLL_SECS, self._poll_running_merge)
 
     def _fetch_merge_plans(self) -> object:
-        """Start a worker that fills `_proposal` and clears `_busy_text`."""
+        """Start a worker that fills `_model` and clears `_busy_text`."""
         raise NotImplementedError
 
     def _update_display(self) -> None:
@@ -106,7 +106,7 @@ class LandingDialog(YesNoDialog[bool]):
 
     @work(group=OPENING, exit_on_error=False)
     async def action_set_up_project(self) -> None:
-        if await project.open_project_dialog(self, self.machine_state, self._proposal.previews[0].folder):
+        if await project.open_project_dialog(self, self.machine_state, self._model.previews[0].folder):
             self.action_reload()
 
     async def _wait_until_engine_has_decisions(self) -> bool:
@@ -164,7 +164,7 @@ class LandingDialog(YesNoDialog[bool]):
         self.app.push_screen(TargetBranchPicker(self.machine_state, list(branches)), replan_for_chosen_branch)
 
     def _list_targets(self) -> list[str]:
-        return [branch for preview in self._proposal.previews for branch in preview.branches]
+        return [branch for preview in self._model.previews for branch in preview.branches]
 
     def action_up(self) -> None:
         self.focus_previous()
@@ -179,15 +179,15 @@ class LandingDialog(YesNoDialog[bool]):
         """The prompt that asks the agent to fix what stopped its merge, or else what blocks its plan. May be empty."""
         if self._output.fix_prompt:
             return self._output.fix_prompt
-        merges = self._proposal.planned_merges if self._proposal.is_for_single_agent else []
+        merges = self._model.planned_merges if self._model.is_for_single_agent else []
         return merges[0].description.fix_prompt if merges else ""
 
     @property
     def _way_on(self) -> WayOn | None:
         """What the reply key does for a task that will not land, in place of sending `_fix_prompt`."""
-        if self._proposal.can_any_land:
-            return find_way_past_rivals(self.machine_state, self._proposal)
-        way_on = find_way_on(self.machine_state, self._proposal)
+        if self._model.can_any_land:
+            return find_way_past_rivals(self.machine_state, self._model)
+        way_on = find_way_on(self.machine_state, self._model)
         return way_on if way_on and (way_on.unblocks or not self._fix_prompt) else None
 
     @property
@@ -216,7 +216,7 @@ class LandingDialog(YesNoDialog[bool]):
             )
         if name == "mark":
             return "" if self._list_others_that_passed() else "No other work in this project has passed its check"
-        return self._proposal.explain_why_option_unavailable(name)
+        return self._model.explain_why_option_unavailable(name)
 
     def should_show_key_hint(self, name: str) -> bool:
         """Return whether to show an action's key hint. While a text field has focus, only confirm and back get one."""
@@ -233,7 +233,7 @@ class LandingDialog(YesNoDialog[bool]):
         read_only_reason = self.machine_state.fleet.read_only_reason
         if read_only_reason:
             return read_only_reason
-        unsent = sum(preview.unsent_comments for preview in self._proposal.previews)
+        unsent = sum(preview.unsent_comments for preview in self._model.previews)
         return f"{pluralize(unsent, 'comment')} of yours not sent yet" if unsent else ""
 
     # -- running -------------------------------------------------------------------------------------------------------
@@ -324,7 +324,7 @@ class LandingDialog(YesNoDialog[bool]):
         """Return why a merge failed, followed by anything that the user can do about it in this dialog."""
         sentences = [merge.text]
         if output.ran_without_uncommitted_files:
-            sentences.append(self._proposal.explain_how_to_include_uncommitted_files())
+            sentences.append(self._model.explain_how_to_include_uncommitted_files())
         if output.is_project_at_fault:
             key = key_label_for("set_up_project", KeyContext.MERGE)
             sentences.append(f"Press {key} to change the project's set-up")
@@ -377,7 +377,7 @@ class LandingDialog(YesNoDialog[bool]):
 
         show_step("Looking at the last merge …")
         outcome = await follow_up.confirm_and_undo_last_merge(
-            self, self.machine_state, self._proposal.folder_to_undo, on_confirmed=lambda: show_step("Undoing …")
+            self, self.machine_state, self._model.folder_to_undo, on_confirmed=lambda: show_step("Undoing …")
         )
         self._close_or_show_error(outcome)
 

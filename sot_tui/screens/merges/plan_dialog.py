@@ -4,7 +4,7 @@ Cancel has focus at first. The dialog stays open during a single merge, to show 
 merge, and `z` leaves it running. The progress of several merges is shown in the queue dialog instead.
 
 This module has the dialog's flow: fetching plans, its actions, and the dialogs that replace it. `plan_scope` chooses
-the tasks, `proposal` holds the plans and the user's choices, `plan_text` and `plan_buttons` word them, `plan_frame`
+the tasks, `model` holds the plans and the user's choices, `plan_text` and `plan_buttons` word them, `plan_frame`
 lays them out, and `landing_dialog` follows the running merge.
 """
 
@@ -32,10 +32,10 @@ from sot_tui.screens.merges import plan_buttons, plan_scope, plan_text
 from sot_tui.screens.merges.commit_dialog import CommitDialog
 from sot_tui.screens.merges.form import MergeForm
 from sot_tui.screens.merges.landing_dialog import UPDATING, LandingDialog
+from sot_tui.screens.merges.model import ONE_EACH, MergeDialogModel
 from sot_tui.screens.merges.other_tasks import OtherTasks
 from sot_tui.screens.merges.plan_frame import MergePlanFrame
 from sot_tui.screens.merges.plan_scope import PlanScope
-from sot_tui.screens.merges.proposal import ONE_EACH, MergeProposal
 from sot_tui.screens.pulls.dialog import PullRequestDialog
 from sot_tui.screens.servers import sending
 from sot_tui.screens.servers.fetch_dialog import FetchDialog
@@ -82,8 +82,8 @@ class MergeDialog(LandingDialog):
         self._other_tasks = other_tasks or OtherTasks()
         self._asked_projects: set[str] = set()
         """The repositories whose set-up question has been considered, so that a new plan does not ask it again."""
-        self._form = MergeForm(machine_state, self._proposal, self._handle_choice_changed, self._replan_for_choice)
-        self._frame = MergePlanFrame(self._proposal, self._form)
+        self._form = MergeForm(machine_state, self._model, self._handle_choice_changed, self._replan_for_choice)
+        self._frame = MergePlanFrame(self._model, self._form)
         self._has_merge_to_undo = False
         self._hint = ""
         self._sent_projects: dict[str, SentProject] = {}
@@ -122,34 +122,34 @@ class MergeDialog(LandingDialog):
         if not await self._send_newest_commits():
             return
         scope = self._choose_scope()
-        proposal = self._proposal
+        model = self._model
         result = await self.machine_state.client.run_command(
-            PreviewMerges(scope.agents, self._into, proposal.deletes_ignored, proposal.files, scope.for_request)
+            PreviewMerges(scope.agents, self._into, model.deletes_ignored, model.files, scope.for_request)
         )
         if self._switch_to_commit_if_due(result.previews):
             return
         if not await self._ask_about_projects(result.previews):
             return
-        if proposal.differs_apart_from_own_commit(result.previews):
+        if model.differs_apart_from_own_commit(result.previews):
             self._discard_outdated_output()
-        is_first_plan = not proposal.method
+        is_first_plan = not model.method
         self._adopt_plans(result.previews, scope)
-        if is_first_plan and proposal.method:
+        if is_first_plan and model.method:
             if self._preferred_method:
-                proposal.choose_method(self._preferred_method)
+                model.choose_method(self._preferred_method)
             if self._can_skip_to_pull_request():
                 self._switch_to_pull_request()
                 return
         # The project's method is known only from the first plan, and the user may choose another while a later plan is
         # being fetched.
-        is_wrong_kind = proposal.method != PULL_REQUEST if scope.for_request else proposal.needs_request_plans
+        is_wrong_kind = model.method != PULL_REQUEST if scope.for_request else model.needs_request_plans
         if is_wrong_kind:
             self.call_later(self._fetch_merge_plans)
             return
         self._busy_text = ""
         self._error = self._error or result.error
         self._update_display()
-        folder = proposal.folder_to_undo
+        folder = model.folder_to_undo
         if folder:
             undo_plan = await self.machine_state.client.run_command(PlanMergeUndo(folder))
             self._has_merge_to_undo = not undo_plan.error
@@ -163,7 +163,7 @@ class MergeDialog(LandingDialog):
             for root in self._sent_projects:
                 await sending.send_branches(self, root, server.name, self._into)
         except RefusedError as error:
-            self._proposal.set_merge_previews(())
+            self._model.set_merge_previews(())
             self._busy_text = ""
             self._error = error.message
             self._update_display()
@@ -186,7 +186,7 @@ class MergeDialog(LandingDialog):
 
     def _warn_of_deleted_target(self) -> str:
         deleted = {branch for sent in self._sent_projects.values() for branch in sent.deleted_branches}
-        targets = (preview.shown.target for preview in self._proposal.previews if preview.shown)
+        targets = (preview.shown.target for preview in self._model.previews if preview.shown)
         target = next((target for target in targets if target in deleted), None)
         if target is None:
             return ""
@@ -209,7 +209,7 @@ class MergeDialog(LandingDialog):
         shown = previews[0].shown if len(previews) == 1 else None
         if shown is None or not self._can_be_replaced():
             return False
-        if MergeProposal(previews).is_in_place:
+        if MergeDialogModel(previews).is_in_place:
             self.dismiss(result=False)
             open_commit_dialog(self.app, self.machine_state, self._agents[0], self._into)
             return True
@@ -229,7 +229,7 @@ class MergeDialog(LandingDialog):
     def _choose_scope(self) -> PlanScope:
         fleet = self.machine_state.fleet
         selected = self._list_selected_entries()
-        if self._proposal.needs_request_plans:
+        if self._model.needs_request_plans:
             agents = plan_scope.list_tasks_of_request(fleet, selected, self.machine_state.now())
             return PlanScope(agents, for_request=True)
         if self._into:  # other tasks come along only to the usual target
@@ -238,10 +238,10 @@ class MergeDialog(LandingDialog):
         return PlanScope((*plan_scope.list_sent_below(fleet, selected), *self._agents, *unchanged), unchanged)
 
     def _adopt_plans(self, previews: tuple[MergePreview, ...], scope: PlanScope) -> None:
-        scope.record_in(self._proposal, self._list_selected_entries())
-        self._proposal.set_merge_previews(previews)
+        scope.record_in(self._model, self._list_selected_entries())
+        self._model.set_merge_previews(previews)
         planned = self._find_entries(preview.agent for preview in previews)
-        plan_scope.name_tasks(self._proposal, self.machine_state.fleet, planned)
+        plan_scope.name_tasks(self._model, self.machine_state.fleet, planned)
 
     def _can_be_replaced(self) -> bool:
         # Accepted tasks on other machines get their dialogs after this one, and would be silently skipped.
@@ -249,9 +249,9 @@ class MergeDialog(LandingDialog):
 
     def _can_skip_to_pull_request(self) -> bool:
         """Return whether one agent's pull request dialog can replace this one without a question."""
-        proposal = self._proposal
+        model = self._model
         return (
-            self._can_be_replaced() and proposal.hands_over and proposal.is_for_single_agent and proposal.can_any_land
+            self._can_be_replaced() and model.opens_pull_requests and model.is_for_single_agent and model.can_any_land
         )
 
     def action_method(self) -> None:
@@ -260,18 +260,18 @@ class MergeDialog(LandingDialog):
 
     def action_commit(self) -> None:
         """Switch between committing the uncommitted work first and leaving it out."""
-        self._proposal.commits_leftovers = not self._proposal.commits_leftovers
+        self._model.commits_leftovers = not self._model.commits_leftovers
         self._handle_choice_changed()
 
     def action_details(self) -> None:
-        self._proposal.shows_details = not self._proposal.shows_details
+        self._model.shows_details = not self._model.shows_details
         self._handle_choice_changed()
 
     def action_mark(self) -> None:
         """Add all other work in the project that has passed its check."""
         self._agents = (*self._agents, *self._list_others_that_passed())
         self._follows_merge = False
-        self._proposal.method = ""  # so that the defaults are chosen for all of them
+        self._model.method = ""  # so that the defaults are chosen for all of them
         self.action_reload()
 
     def action_previous_button(self) -> None:
@@ -289,12 +289,12 @@ class MergeDialog(LandingDialog):
         return (self._busy_text, name) in {(self.PLANNING, "mark"), (UPDATING, "method")}
 
     def _explain_why_plan_forbids(self, name: str) -> str:
-        proposal = self._proposal
+        model = self._model
         if name == "confirm":
             reason = self._explain_why_merge_cannot_start()
             if reason:
                 return reason
-            has_effect = proposal.hands_over or bool(proposal.build_merge_requests())
+            has_effect = model.opens_pull_requests or bool(model.build_merge_requests())
             return "" if has_effect else "There is nothing to merge"
         if name == "target" and self._sent_projects:  # also after a target that could not be sent
             return ""
@@ -311,13 +311,13 @@ class MergeDialog(LandingDialog):
         The set-up and check commands must fit on the screen, because an agent can edit them and the user must see them
         before they run.
         """
-        proposal = self._proposal
-        if proposal.reason_no_merge_can_start:
-            return proposal.reason_no_merge_can_start
-        if proposal.hands_over:  # no command runs from this dialog
+        model = self._model
+        if model.reason_no_merge_can_start:
+            return model.reason_no_merge_can_start
+        if model.opens_pull_requests:  # no command runs from this dialog
             return ""
         rows = max(2, self._frame.plan_rows - 1)  # the status shares these rows with the plan
-        if not plan_text.do_commands_fit(proposal, self._text_width, rows):
+        if not plan_text.do_commands_fit(model, self._text_width, rows):
             return "The check is too long to show here. Use sot-tui merge"
         return ""
 
@@ -326,10 +326,10 @@ class MergeDialog(LandingDialog):
     def _update_display(self) -> None:
         if not (self.is_open and self._frame.is_attached):  # a quitting app removes the widgets first
             return
-        proposal = self._proposal
+        model = self._model
         self._form.disabled = self._busy_text not in {"", UPDATING}
         self._frame.show_heading(
-            self.machine_state.prefix_title_with_machine(proposal.dialog_title),
+            self.machine_state.prefix_title_with_machine(model.dialog_title),
             self._render_other_tasks(),
             self._text_width,
             shows_form=not self._running_batch,
@@ -342,18 +342,18 @@ class MergeDialog(LandingDialog):
         self._show_buttons()
 
     def _render_other_tasks(self) -> Content:
-        proposal = self._proposal
-        can_confirm = bool(proposal.build_merge_requests()) and not proposal.reason_no_merge_can_start
+        model = self._model
+        can_confirm = bool(model.build_merge_requests()) and not model.reason_no_merge_can_start
         # The next machine's dialog opens only after merges have been queued from this one.
         may_queue_merges = bool(self._busy_text) or can_confirm
-        will_continue = may_queue_merges and not proposal.hands_over
+        will_continue = may_queue_merges and not model.opens_pull_requests
         passed = [] if self._running_batch else self._find_entries(self._list_others_that_passed())
         weakened = self._find_entries(self._list_others_with_weakened_checks())
         return self._other_tasks.render(self._text_width, will_continue=will_continue, passed=passed, weakened=weakened)
 
     def _show_buttons(self) -> None:
         """Label each button with what it would do now, and hide those whose action is refused."""
-        labels = plan_buttons.label_buttons(self._proposal, self._output, self._way_on)
+        labels = plan_buttons.label_buttons(self._model, self._output, self._way_on)
         possible = {name for name in labels if not self.explain_why_action_unavailable(name)}
         for name, label in labels.items():
             self._frame.show_button(name, label, is_possible=name in possible)
@@ -381,7 +381,7 @@ class MergeDialog(LandingDialog):
         app = self.app
         machine_state = self.machine_state
         into = self._into
-        remaining = [merge.preview.agent for merge in self._proposal.planned_merges if merge.description.has_commits]
+        remaining = [merge.preview.agent for merge in self._model.planned_merges if merge.description.has_commits]
 
         def open_next() -> None:
             if remaining:
@@ -392,10 +392,10 @@ class MergeDialog(LandingDialog):
         open_next()
 
     def action_confirm(self) -> None:
-        if self._proposal.method == ONE_EACH:
+        if self._model.method == ONE_EACH:
             self._open_one_request_each()
             return
-        if self._proposal.hands_over:
+        if self._model.opens_pull_requests:
             self._switch_to_pull_request()
             return
         if self._frame.has_unread_subjects:
@@ -404,12 +404,12 @@ class MergeDialog(LandingDialog):
             self.call_after_refresh(self._frame.show_next_page)  # the hint may have taken a row from the plan
             return
         self._hint = ""
-        self._start_landing(self._proposal.build_merge_requests(), self._form.list_drafts())
+        self._start_landing(self._model.build_merge_requests(), self._form.list_drafts())
 
     def _follow_batch(self, batch: str) -> None:
         """Follow a single local merge in this dialog, or else close."""
         # A pull request is followed in the queue dialog instead, which has room for its address.
-        if self._follows_merge and not self._proposal.is_planned_for_request:
+        if self._follows_merge and not self._model.is_planned_for_request:
             super()._follow_batch(batch)
             return
         self.dismiss(result=True)

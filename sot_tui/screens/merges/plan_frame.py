@@ -12,7 +12,7 @@ from sot_tui.screens.dialogs.yes_no import ActionButton, ConfirmationButton
 from sot_tui.screens.merges import plan_text
 from sot_tui.screens.widgets.status_lines import KeyHintLine
 lazy from sot_tui.screens.merges.form import MergeForm
-lazy from sot_tui.screens.merges.proposal import MergeProposal
+lazy from sot_tui.screens.merges.model import MergeDialogModel
 
 _MAX_STATUS_LINES = 6
 _FRAME_ROWS = 6
@@ -32,9 +32,9 @@ def _show_if_any(widget: show.SanitizedTextWidget, text: Content) -> int:
 class MergePlanFrame(Vertical):
     """The merge dialog's widgets. To redraw, call `show_heading` and then `show_body`."""
 
-    def __init__(self, proposal: MergeProposal, form: MergeForm) -> None:
+    def __init__(self, model: MergeDialogModel, form: MergeForm) -> None:
         super().__init__(classes="frame")
-        self._proposal = proposal
+        self._model = model
         self._form = form
         self._title = show.SanitizedTextWidget(id="merge-title")
         self._outcome = show.SanitizedTextWidget(id="merge-outcome")
@@ -68,7 +68,7 @@ class MergePlanFrame(Vertical):
         self._title.set_content(show.make_sanitized_content(title, "b"))
         form_rows = self._form.show_applicable_fields(width + 1)
         self._form.display = bool(form_rows) and shows_form
-        outcome = plan_text.render_outcome(self._proposal, width) if shows_outcome else Content("")
+        outcome = plan_text.render_outcome(self._model, width) if shows_outcome else Content("")
         outcome_rows = _show_if_any(self._outcome, outcome)
         self.plan_rows = height - _FRAME_ROWS - outcome_rows - _show_if_any(self._others, others)
         if has_gaps:
@@ -86,9 +86,7 @@ class MergePlanFrame(Vertical):
         status_rows = _show_if_any(self._status, status_text.stylize("$second" if is_busy else "b $error"))
         lines = [show.make_sanitized_content(line, "$second") for line in output]
         rows = max(2, self.plan_rows - status_rows)
-        plan = (
-            plan_text.RenderedPlan(Content("\n").join(lines)) if lines else plan_text.render_plan(self._proposal, width)
-        )
+        plan = plan_text.RenderedPlan(Content("\n").join(lines)) if lines else plan_text.render_plan(self._model, width)
         text, self._rows_to_read = plan
         self._body_rows = rows
         self.body.styles.max_height = rows

@@ -8,7 +8,7 @@ from sot_tui.fleet.queries.combined_requests import list_tasks_of_update
 from sot_tui.screens.list import accepted
 lazy from sot_tui.fleet.overview import AgentListEntry
 lazy from sot_tui.fleet.values.fleet import Fleet
-lazy from sot_tui.screens.merges.proposal import MergeProposal
+lazy from sot_tui.screens.merges.model import MergeDialogModel
 
 
 class PlanScope(Record):
@@ -20,13 +20,13 @@ class PlanScope(Record):
     for_request: bool = False
     """Whether they are planned as a combined pull request."""
 
-    def record_in(self, proposal: MergeProposal, selected: Iterable[AgentListEntry]) -> None:
-        """Tell the proposal why it has tasks that the user did not select."""
-        proposal.is_planned_for_request = self.for_request
-        proposal.unchanged = set(self.unchanged)
-        proposal.carried = set()
+    def record_in(self, model: MergeDialogModel, selected: Iterable[AgentListEntry]) -> None:
+        """Tell the model why it has tasks that the user did not select."""
+        model.is_planned_for_request = self.for_request
+        model.unchanged = set(self.unchanged)
+        model.carried = set()
         if self.for_request:
-            proposal.carried = set(self.agents) - {entry.agent.id for entry in selected}
+            model.carried = set(self.agents) - {entry.agent.id for entry in selected}
 
 
 def list_tasks_of_request(fleet: Fleet, selected: Iterable[AgentListEntry], now: float) -> tuple[str, ...]:
@@ -62,10 +62,10 @@ def list_unchanged_tasks(
     return tuple(unchanged)
 
 
-def name_tasks(proposal: MergeProposal, fleet: Fleet, planned: Sequence[AgentListEntry]) -> None:
-    """Give the proposal the agent list's names for the planned tasks, and for the tasks that they build on."""
-    proposal.titled = {entry.agent.id for entry in planned if entry.label.title}
-    proposal.names = {entry.agent.id: entry.title for entry in planned}
+def name_tasks(model: MergeDialogModel, fleet: Fleet, planned: Sequence[AgentListEntry]) -> None:
+    """Give the model the agent list's names for the planned tasks, and for the tasks that they build on."""
+    model.titled = {entry.agent.id for entry in planned if entry.label.title}
+    model.names = {entry.agent.id: entry.title for entry in planned}
     below = (task for entry in planned for task in list_tasks_below(fleet, entry.agent))
     branches = ((get_branch(fleet, task), get_title(task)) for task in below)
-    proposal.other_titles = {branch.name: title for branch, title in branches if branch}
+    model.other_titles = {branch.name: title for branch, title in branches if branch}

@@ -6,7 +6,7 @@ from sot_tui.fleet.queries.branch_titles import find_agent_on_branch
 from sot_tui.screens.merges import obstacle_text
 lazy from sot_tui.engine.client import MergePreview
 lazy from sot_tui.fleet.overview import AgentListEntry
-lazy from sot_tui.screens.merges.proposal import MergeProposal
+lazy from sot_tui.screens.merges.model import MergeDialogModel
 lazy from sot_tui.screens.window_state import MachineState
 
 
@@ -20,23 +20,23 @@ class WayOn(Record):
     """The ids of the tasks that it conflicts with, if the button lets it go on from those."""
 
 
-def find_way_past_rivals(machine: MachineState, proposal: MergeProposal) -> WayOn | None:
+def find_way_past_rivals(machine: MachineState, model: MergeDialogModel) -> WayOn | None:
     """Return the offer for the first task that is left out because it conflicts with others of the landing."""
-    for agent, rivals in proposal.rivals.items():
+    for agent, rivals in model.rivals.items():
         line = machine.find_agent_list_entry(agent)
         if line:
             return WayOn(line, "Resolve first", rivals=rivals)
     return None
 
 
-def find_way_on(machine: MachineState, proposal: MergeProposal) -> WayOn | None:
-    for preview in proposal.previews:
+def find_way_on(machine: MachineState, model: MergeDialogModel) -> WayOn | None:
+    for preview in model.previews:
         line = machine.find_agent_list_entry(preview.agent)
         if line is None:
             continue
         if line.is_blocked:
             return WayOn(line, obstacle_text.label_key(line).capitalize(), unblocks=True)
-        if preview.needs_review or proposal.explain_unseen_work(preview):
+        if preview.needs_review or model.explain_unseen_work(preview):
             return WayOn(line, "Read its changes")
         predecessor = _find_undecided_predecessor(machine, line, preview)
         if predecessor:

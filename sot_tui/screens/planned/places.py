@@ -6,7 +6,7 @@ from dataclasses import replace
 from typing import Any
 
 from sot_tui.base.records import Record
-from sot_tui.engine.client import CompareWithClone, PlanTasks, ProposeCopy, ReadProjectQuestion, TaskPlan
+from sot_tui.engine.client import CompareWithClone, LocateCopy, PlanTasks, ReadProjectQuestion, TaskPlan
 from sot_tui.screens.dialogs.project import ask_if_due, open_project_dialog
 from sot_tui.screens.merges.target_picker import MachinePicker
 from sot_tui.screens.servers import sending
@@ -45,7 +45,7 @@ async def choose_machine(screen: BaseScreen[Any], servers: list[str], current: s
 
 async def prepare_server(screen: BaseScreen[Any], request: PlanTasks, show_step: Callable[[str], None]) -> bool:
     """Ask what the request's server needs before its plan. Return False if the user goes back. Raises RefusedError."""
-    folder = await sending.prepare_copy(screen, ProposeCopy(request.root, request.machine, request.base), show_step)
+    folder = await sending.prepare_copy(screen, LocateCopy(request.root, request.machine, request.base), show_step)
     server = screen.dashboard.machines.get(request.machine)
     if folder is None or server is None:
         return False

@@ -4,7 +4,7 @@ from dataclasses import replace
 from typing import Any
 
 from sot_tui.agents.permission_modes import SANDBOX
-from sot_tui.engine.client import CompleteWord, PlanTasks, PromptTarget, ProposeCopy
+from sot_tui.engine.client import CompleteWord, LocateCopy, PlanTasks, PromptTarget
 from sot_tui.fleet.planned.task_list import IN_ORDER, PHASES
 from sot_tui.fleet.planned.warnings.agents import TRUST
 from sot_tui.fleet.planned.warnings.values import PlanWarning, Solution
@@ -93,6 +93,6 @@ class WarningSettler:
             case Solution.USE_OWN_SETTINGS:
                 await places.offer_own_settings(view, request, view.place)
             case Solution.SEND_SECRETS:
-                await sending.offer_secrets_again(view, ProposeCopy(request.root, request.machine, request.base))
+                await sending.offer_secrets_again(view, LocateCopy(request.root, request.machine, request.base))
             case Solution.KEEP_SERVERS_COMMITS:
                 await sending.send_branches(view, request.root, request.machine, warning.branch)

@@ -11,11 +11,11 @@ from textual import on
 from textual.widgets import Input
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.engine.client import FindSentProject, ProposeCopy, SendBranches, SendProject, SendSecrets
+from sot_tui.engine.client import FindSentProject, LocateCopy, SendBranches, SendProject, SendSecrets
 from sot_tui.screens import show
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.widgets.field import TextField
-from sot_tui.servers.values import CopyProposal, Secrets
+from sot_tui.servers.values import CopyLocation, Secrets
 lazy from sot_tui.screens.base_screen import BaseScreen
 lazy from sot_tui.screens.window_state import MachineState
 
@@ -26,10 +26,10 @@ class _NewCopyDialog(ConfirmDialog):
     DEFAULT_CSS = "_NewCopyDialog TextField#folder { background: $foreground 10%; margin: 0 0 1 0; }"
     EXTRA_ROWS = 2
 
-    def __init__(self, local: MachineState, server: str, proposal: CopyProposal) -> None:
-        question = f"Send {os.path.basename(proposal.project)} to this folder on {server}?"
-        super().__init__(local, question, proposal.describe(), "Send", focus_confirm=True)
-        self.folder = show.sanitize(proposal.folder)
+    def __init__(self, local: MachineState, server: str, location: CopyLocation) -> None:
+        question = f"Send {os.path.basename(location.project)} to this folder on {server}?"
+        super().__init__(local, question, location.describe(), "Send", focus_confirm=True)
+        self.folder = show.sanitize(location.folder)
 
     def on_mount(self) -> None:
         self.mount(TextField(self.folder, id="folder", compact=True), after="#confirm-question")
@@ -60,41 +60,41 @@ async def find_sent_project(machine: MachineState, folder: str) -> str | None:
     return (await machine.dashboard.local.client.run_command(FindSentProject(machine.name, folder))).folder
 
 
-async def prepare_copy(screen: BaseScreen[Any], query: ProposeCopy, show_step: Callable[[str], None]) -> str | None:
+async def prepare_copy(screen: BaseScreen[Any], query: LocateCopy, show_step: Callable[[str], None]) -> str | None:
     """Have the project's copy created if it has none, and offer the secrets that the user has not declined.
 
     Returns the copy's folder, or None if the user declines.
     """
     local = screen.dashboard.local
     show_step(f"Asking {query.machine} …")
-    proposal = await _propose(local, query)
-    if not proposal.is_ready:
-        dialog = _NewCopyDialog(local, query.machine, proposal)
+    location = await _locate(local, query)
+    if not location.is_ready:
+        dialog = _NewCopyDialog(local, query.machine, location)
         if not await screen.push_screen_and_await_result(dialog):
             return None
-        show_step(f"Sending {proposal.branch} to {query.machine} …")
+        show_step(f"Sending {location.branch} to {query.machine} …")
         outcome = await local.client.run_command(SendProject(query.root, query.machine, dialog.folder, query.base))
         if not outcome.succeeded:
             raise RefusedError(outcome.message)
-        proposal = await _propose(local, query)
+        location = await _locate(local, query)
     show_step(f"Asking {query.machine} …")
-    if not proposal.has_offered_secrets:
-        await _offer_secrets(screen, query, proposal.secrets)
-    return proposal.folder
+    if not location.has_offered_secrets:
+        await _offer_secrets(screen, query, location.secrets)
+    return location.folder
 
 
-async def offer_secrets_again(screen: BaseScreen[Any], query: ProposeCopy) -> None:
-    await _offer_secrets(screen, query, (await _propose(screen.dashboard.local, query)).secrets)
+async def offer_secrets_again(screen: BaseScreen[Any], query: LocateCopy) -> None:
+    await _offer_secrets(screen, query, (await _locate(screen.dashboard.local, query)).secrets)
 
 
-async def _propose(local: MachineState, query: ProposeCopy) -> CopyProposal:
+async def _locate(local: MachineState, query: LocateCopy) -> CopyLocation:
     result = await local.client.run_command(query)
     if result.proposal is None:
         raise RefusedError(result.error)
     return result.proposal
 
 
-async def _offer_secrets(screen: BaseScreen[Any], query: ProposeCopy, secrets: Secrets) -> None:
+async def _offer_secrets(screen: BaseScreen[Any], query: LocateCopy, secrets: Secrets) -> None:
     if not any(secrets):
         return
     local = screen.dashboard.local

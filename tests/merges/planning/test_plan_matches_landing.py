@@ -5,7 +5,7 @@ import pytest
 from sot_tui.engine.client import PreviewMerges
 from sot_tui.engine.merges import previews
 from sot_tui.git.merges import order
-from sot_tui.screens.merges.proposal import MergeProposal
+from sot_tui.screens.merges.model import MergeDialogModel
 from tests.merges.prepared import MARKERS, build_task
 
 pytestmark = pytest.mark.guard
@@ -14,11 +14,11 @@ pytestmark = pytest.mark.guard
 def propose(repo, *folders, method="merge"):
     """Return the merge dialog's model, with "commit first" chosen."""
     agents = [previews.AgentToMerge(folder.name, folder.name, str(folder)) for folder in folders]
-    proposal = MergeProposal()
-    proposal.set_merge_previews(tuple(previews.preview_merges(repo.home, agents, (), PreviewMerges(()))))
-    proposal.choose_method(method)
-    proposal.commits_leftovers = True
-    return proposal
+    model = MergeDialogModel()
+    model.set_merge_previews(tuple(previews.preview_merges(repo.home, agents, (), PreviewMerges(()))))
+    model.choose_method(method)
+    model.commits_leftovers = True
+    return model
 
 
 def land(repo, *folders, method="merge"):
@@ -80,12 +80,12 @@ OBSTACLES = pytest.mark.parametrize(
 @OBSTACLES
 def test_plan_of_one_task_gives_the_refusal_of_its_uncommitted_files(repo, prepare, words):
     prepare(repo)
-    proposal = propose(repo, repo.b)
-    reason = proposal.reason_no_merge_can_start
+    model = propose(repo, repo.b)
+    reason = model.reason_no_merge_can_start
     assert words in reason
     assert repo.tip("wt/b") == repo.head("b")
-    proposal.commits_leftovers = False
-    assert not proposal.reason_no_merge_can_start
+    model.commits_leftovers = False
+    assert not model.reason_no_merge_can_start
     assert [result.message for result in land(repo, repo.b)] == [reason]
 
 

@@ -80,7 +80,7 @@ async def test_plan_dialog_queues_exactly_what_the_user_chose_and_confirmed_once
         assert dialog.focused.id == "merge-back"
         assert "1 comment of yours not sent" in one.widget_text("#merge-result")
         form._set_uncommitted_work_choice("leave")
-        assert not dialog._proposal.commits_leftovers
+        assert not dialog._model.commits_leftovers
         form._set_uncommitted_work_choice("commit")
         form._set_worktree_clean_up_choice("keep")
         form._set_ignored_files_choice("keep")
@@ -143,7 +143,7 @@ async def test_plan_dialog_queues_nothing_if_the_plan_cannot_run_as_shown(monkey
         switched = []
         monkeypatch.setattr(dialog, "_switch_to_pull_request", lambda: switched.append(None))
         scene.answers[PreviewMerges] = MergePreviews((replace(LOOSE, default_method="pr"),))
-        dialog._proposal.method = ""
+        dialog._model.method = ""
         dialog.action_reload()
         await settle(one)
         dialog.action_confirm()
@@ -157,7 +157,7 @@ async def test_plan_dialog_queues_nothing_if_the_plan_cannot_run_as_shown(monkey
         scene.answers[PreviewMerges] = MergePreviews((preview("tax"),))
         dialog.action_reload()
         await settle(one)
-        assert (dialog.is_open, dialog._proposal.previews[0].agent) == (False, AGENT)
+        assert (dialog.is_open, dialog._model.previews[0].agent) == (False, AGENT)
 
 
 async def test_queue_dialog_keys_act_on_the_selected_merge_even_as_the_queue_moves_on():

@@ -7,7 +7,7 @@ from sot_tui.base.text import sanitize_line
 from sot_tui.cli.commands.machines.remote_agents import explain_why_caller_is_not_user
 from sot_tui.cli.shared.console import print_result, print_stderr
 from sot_tui.cli.shared.planned.question import ask
-from sot_tui.servers import proposing, secrets, sending
+from sot_tui.servers import first_copy, secrets, sending
 from sot_tui.servers.connection import Server
 from sot_tui.servers.values import Secrets
 lazy from sot_tui.comm.home import CommHome
@@ -24,21 +24,21 @@ def prepare_copy(server: Server, folder: str, *, may_ask: bool) -> Link:
     Secrets are offered only to a user who can answer, and not again once they are declined.
     """
     branch = sending.find_branch(folder)
-    proposal = proposing.propose_copy(server, branch)
-    if not proposal.is_ready:
-        print_result(sanitize_line(f"Send {branch.project} to {server.name}:{proposal.folder}"))
-        for label, text in proposal.describe():
+    location = first_copy.locate_copy(server, branch)
+    if not location.is_ready:
+        print_result(sanitize_line(f"Send {branch.project} to {server.name}:{location.folder}"))
+        for label, text in location.describe():
             print_result(sanitize_line(f"  {label:<10} {text}"))
         if may_ask and not ask("Go ahead?"):
             raise RefusedError("nothing was sent")
-        proposing.create_copy(server, branch, proposal.folder)
+        first_copy.create_copy(server, branch, location.folder)
     link = sending.require_link(folder, server.name)
-    if proposal.has_diverged:
+    if location.has_diverged:
         send_targets(server, link, branch.name, may_ask=may_ask)
         link = sending.require_link(folder, server.name)
-    if may_ask and any(proposal.secrets) and not proposal.has_offered_secrets:
-        is_agreed = ask(sanitize_line(f"Also send {proposal.secrets.describe()} to {server.name}?", 4000))
-        if message := secrets.send_secrets(server, link, proposal.secrets if is_agreed else Secrets()):
+    if may_ask and any(location.secrets) and not location.has_offered_secrets:
+        is_agreed = ask(sanitize_line(f"Also send {location.secrets.describe()} to {server.name}?", 4000))
+        if message := secrets.send_secrets(server, link, location.secrets if is_agreed else Secrets()):
             print_result(sanitize_line(message, 4000))
     return link
 

@@ -9,14 +9,14 @@ from sot_tui.fleet.planned.task_list import DETAILS, FOLLOWERS, IN_ORDER, PHASES
 _MAX_CLEAR_FOLLOWERS = 2
 
 
-class NestingProposal(Record):
+class NestingGuess(Record):
     meaning: str
     """`DETAILS` if nested items describe their parent, or `FOLLOWERS` if they are tasks that start after it."""
     doubtful: Block | None = None
     """The first nested item, if the user has to decide."""
 
 
-def propose_run(shape: ListShape, tasks: list[Block]) -> str:
+def guess_run(shape: ListShape, tasks: list[Block]) -> str:
     """Return how the list seems meant to run: `PHASES`, `IN_ORDER` or `SIDE_BY_SIDE`.
 
     `tasks` are the outermost open tasks. They run side by side unless phases, step numbers or the list's introduction
@@ -48,7 +48,7 @@ def find_phase(shape: ListShape, task: Block) -> Block:
     return next(block for block in path if block not in around_all or block is task)
 
 
-def propose_nesting(shape: ListShape, tasks: list[Block]) -> NestingProposal:
+def guess_nesting(shape: ListShape, tasks: list[Block]) -> NestingGuess:
     """Propose whether the items nested in `tasks` are their details, or tasks that follow them.
 
     They are followers only in a bare list (one with nothing but headings and items), and only if they look like tasks.
@@ -56,16 +56,16 @@ def propose_nesting(shape: ListShape, tasks: list[Block]) -> NestingProposal:
     """
     parents = [task for task in tasks if shape.list_steps(task)]
     if not parents or not shape.is_bare or any(_has_details(parent, shape.list_steps(parent)) for parent in parents):
-        return NestingProposal(DETAILS)
+        return NestingGuess(DETAILS)
     steps = [step for parent in parents for step in shape.list_steps(parent)]
     first = next((step for step in steps if step.box is not Box.TICKED), steps[0])
     if parents[0].kind != ITEM:
         are_all_tasks = all(is_majority(map(begins_with_verb, shape.list_steps(parent))) for parent in parents)
-        return NestingProposal(DETAILS, first if are_all_tasks else None)
+        return NestingGuess(DETAILS, first if are_all_tasks else None)
     families = [(block, shape.list_steps(block)) for parent in parents for block in (parent, *parent.walk())]
     if all(_look_like_followers(parent, steps) for parent, steps in families):
-        return NestingProposal(FOLLOWERS)
-    return NestingProposal(DETAILS, first)
+        return NestingGuess(FOLLOWERS)
+    return NestingGuess(DETAILS, first)
 
 
 def _has_details(task: Block, steps: list[Block]) -> bool:

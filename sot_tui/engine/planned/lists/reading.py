@@ -88,14 +88,14 @@ class ListReading:
         self._parents: dict[Block, Block | None] = {}
         """The open tasks, each with the one that it is nested in."""
         outermost = [task for block in shape.parts for task in self._select(block)]
-        nesting = order.propose_nesting(shape, outermost)
-        proposed_run = order.propose_run(shape, outermost)
-        if proposed_run == PHASES:
-            nesting = order.NestingProposal(DETAILS)  # a phase's agent gets them either way
+        nesting = order.guess_nesting(shape, outermost)
+        guessed_run = order.guess_run(shape, outermost)
+        if guessed_run == PHASES:
+            nesting = order.NestingGuess(DETAILS)  # a phase's agent gets them either way
         elif nesting.meaning == FOLLOWERS:
-            proposed_run = SIDE_BY_SIDE  # the nesting is the order
+            guessed_run = SIDE_BY_SIDE  # the nesting is the order
         self.nested = source.nested or nesting.meaning
-        self.run = source.run or proposed_run
+        self.run = source.run or guessed_run
         self.first_nested = next((step.line for task in outermost for step in shape.list_steps(task)), 0)
         for task in outermost:
             self._add_task(task, None)

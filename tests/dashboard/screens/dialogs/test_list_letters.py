@@ -6,7 +6,7 @@ import pytest
 from textual.containers import VerticalScroll
 
 from sot_tui.engine.client import MergePreviews, PreviewMerges, UncommittedFile
-from sot_tui.git.working_copy.values import OfferedStep, ProjectQuestion, ProjectRecipe
+from sot_tui.git.working_copy.values import OptionalStep, ProjectQuestion, ProjectRecipe
 from sot_tui.screens.dialogs.project import ProjectDialog
 from sot_tui.screens.merges.plan_dialog import MergeDialog
 from sot_tui.screens.terminals import live
@@ -25,7 +25,7 @@ def make_merge_dialog(scene, state):
 
 
 def make_project_dialog(_, state):
-    offers = tuple(OfferedStep(name, "check", "Makefile") for name in NAMES)
+    offers = tuple(OptionalStep(name, "check", "Makefile") for name in NAMES)
     return ProjectDialog(state, ProjectQuestion("/shop", ProjectRecipe(), ProjectRecipe(), offers=offers))
 
 

@@ -7,10 +7,10 @@ import subprocess
 import pytest
 
 from sot_tui.git.checks.steps import classify_step, keep_only_tests
-from sot_tui.git.working_copy.proposal import propose_commands
 from sot_tui.git.working_copy.question import read_question
+from sot_tui.git.working_copy.suggested_setup import suggest_setup
 from sot_tui.git.working_copy.toolchains import ProjectFolder, read_project_folder
-from sot_tui.git.working_copy.values import OfferedStep
+from sot_tui.git.working_copy.values import OptionalStep
 from tests.worktrees.linked import write_files
 
 NPM = {"package.json": json.dumps({"scripts": {"test": "node --test", "lint": "eslint ."}}), "package-lock.json": ""}
@@ -27,7 +27,7 @@ def propose(tmp_path):
             (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
             (tmp_path / name).write_text(text)
         subprocess.run("git init -q && git add -A", shell=True, cwd=tmp_path, check=True)
-        return propose_commands(read_project_folder(str(tmp_path)))
+        return suggest_setup(read_project_folder(str(tmp_path)))
 
     return run
 
@@ -45,13 +45,13 @@ def test_ci_changes_nothing_in_the_proposal_and_its_steps_are_offered_or_named(p
     shards = "npm test -- --shard=${{ matrix.x }}"
     files = workflow("npm ci\nscripts/compile.sh  # words", "npm run smoke", shards, "sh tools.sh", "npm run lint")
     files |= workflow("npm run test:db", name="db", services={}) | {"tools.sh": "sudo apt install x", ".travis.yml": ""}
-    proposal = propose(NPM | files | {"scripts/compile.sh": "#!/bin/sh\ntouch words\n"})
-    assert (proposal.setup, proposal.check) == ("npm ci", "npm run lint && npm test")
-    assert proposal.offers == [
-        OfferedStep("scripts/compile.sh", "setup", "ci.yml", ("scripts/compile.sh runs: touch words",)),
-        OfferedStep("npm run smoke", "check", "ci.yml"),
+    suggestion = propose(NPM | files | {"scripts/compile.sh": "#!/bin/sh\ntouch words\n"})
+    assert (suggestion.setup, suggestion.check) == ("npm ci", "npm run lint && npm test")
+    assert suggestion.optional_steps == [
+        OptionalStep("scripts/compile.sh", "setup", "ci.yml", ("scripts/compile.sh runs: touch words",)),
+        OptionalStep("npm run smoke", "check", "ci.yml"),
     ]
-    assert list(filter(None, proposal.notes)) == [
+    assert list(filter(None, suggestion.notes)) == [
         "Left out, since it installs outside the worktree: sh tools.sh",
         f"Left out, since it needs CI or runs only sometimes: {shards}, the job check in db.yml",
         "Not read: .travis.yml",
@@ -60,10 +60,10 @@ def test_ci_changes_nothing_in_the_proposal_and_its_steps_are_offered_or_named(p
 
 def test_parts_that_make_does_not_test_are_added_or_named(propose):
     files = below("services/tax", PYTHON) | below("web", NPM) | {"api/app.rb": "", "tool/go.mod": ""}
-    proposal = propose(files | {"Makefile": "test: go\ngo:\n\tcd tool && go test ./...\n"})
-    assert proposal.check == "(cd web && npm run lint) && make test && (cd web && npm test) && (cd services/tax && .venv/bin/python -m pytest)"  # fmt: skip  # noqa: E501
-    assert f"(cd services/tax && {PIP})" in proposal.setup
-    assert proposal.unchecked == "Not checked: Ruby in api"
+    suggestion = propose(files | {"Makefile": "test: go\ngo:\n\tcd tool && go test ./...\n"})
+    assert suggestion.check == "(cd web && npm run lint) && make test && (cd web && npm test) && (cd services/tax && .venv/bin/python -m pytest)"  # fmt: skip  # noqa: E501
+    assert f"(cd services/tax && {PIP})" in suggestion.setup
+    assert suggestion.unchecked == "Not checked: Ruby in api"
 
 
 def test_code_without_a_manifest_is_not_called_unchecked_if_a_task_runs_its_tests(propose):
@@ -112,11 +112,11 @@ def test_question_shows_every_script_that_the_commands_run(propose, tmp_path):
     ],
 )
 def test_offers_for_a_kind_of_project(propose, files, offers):
-    assert [offer.command for offer in propose(files).offers] == offers
+    assert [offer.command for offer in propose(files).optional_steps] == offers
 
 
 def test_offer_is_added_to_a_chain_and_removed_from_it():
-    offer = OfferedStep("npm test", "check", "ci.yml")
+    offer = OptionalStep("npm test", "check", "ci.yml")
     chains = ("", "npm test", "npm test:a", "a && npm test && b")
     assert list(map(offer.toggle_in, chains)) == ["npm test", "", "npm test:a && npm test", "a && b"]
 
@@ -197,15 +197,15 @@ def test_check_without_its_linters_keeps_its_shape():
 
 
 @pytest.fixture
-def read_proposal(tmp_path, monkeypatch):
+def read_suggestion(tmp_path, monkeypatch):
     """Return the proposed and the offered commands, and the notes."""
     monkeypatch.setattr(shutil, "which", lambda _: None)
 
     def run(files):
         write_files(tmp_path, files)
-        proposal = propose_commands(ProjectFolder(str(tmp_path), frozenset(files)))
-        commands = (proposal.setup, proposal.check, *(offer.command for offer in proposal.offers))
-        return "\n".join(commands), "\n".join((proposal.unchecked, *proposal.notes))
+        suggestion = suggest_setup(ProjectFolder(str(tmp_path), frozenset(files)))
+        commands = (suggestion.setup, suggestion.check, *(offer.command for offer in suggestion.optional_steps))
+        return "\n".join(commands), "\n".join((suggestion.unchecked, *suggestion.notes))
 
     return run
 
@@ -237,8 +237,8 @@ def read_proposal(tmp_path, monkeypatch):
     ],
 )  # fmt: skip
 @pytest.mark.guard
-def test_step_that_is_unsafe_or_needs_ci_is_not_proposed(read_proposal, files, left_out):
-    assert left_out not in read_proposal(NPM | files)[0]
+def test_step_that_is_unsafe_or_needs_ci_is_not_proposed(read_suggestion, files, left_out):
+    assert left_out not in read_suggestion(NPM | files)[0]
 
 
 @pytest.mark.parametrize(
@@ -254,15 +254,15 @@ def test_step_that_is_unsafe_or_needs_ci_is_not_proposed(read_proposal, files, l
     ],
 )
 @pytest.mark.guard
-def test_notes_name_what_is_not_checked(read_proposal, files, note):
-    notes = read_proposal(NPM | files)[1]
+def test_notes_name_what_is_not_checked(read_suggestion, files, note):
+    notes = read_suggestion(NPM | files)[1]
     assert note in notes
     assert "\x1b" not in notes
 
 
 @pytest.mark.guard
-def test_proposal_quotes_folders_and_installs_into_the_projects_own_venv(read_proposal):
-    commands, _ = read_proposal(below("a;b", NPM) | PYTHON | workflow("pip install extra", "pytest", STEP))
+def test_proposal_quotes_folders_and_installs_into_the_projects_own_venv(read_suggestion):
+    commands, _ = read_suggestion(below("a;b", NPM) | PYTHON | workflow("pip install extra", "pytest", STEP))
     assert "(cd 'a;b' && npm ci)" in commands
     assert "\n.venv/bin/pip install -q extra\n" in commands
     assert STEP in commands

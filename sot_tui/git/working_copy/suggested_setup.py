@@ -1,6 +1,6 @@
-"""Proposes a project's set-up and check: its package managers' installs, and its own test, lint and type commands.
+"""Suggests a project's set-up and check: its package managers' installs, and its own test, lint and type commands.
 
-CI never changes the proposal. What it runs on every push is offered beside it, and the notes name the rest.
+CI never changes the suggestion. What it runs on every push is offered beside it, and the notes name the rest.
 Nothing of the project's is run.
 """
 
@@ -17,12 +17,12 @@ from sot_tui.git.checks.steps import StepKind, classify_step, strip_wrappers
 from sot_tui.git.working_copy.ci_files import ProjectStep, read_ci_steps
 from sot_tui.git.working_copy.parts import ProjectPart, find_parts, list_uncovered_code
 from sot_tui.git.working_copy.scripts import RUNNERS, list_programs, list_scripts, read_tasks
-from sot_tui.git.working_copy.toolchains import LANGUAGES, ProjectFolder, ProposedCommands
-from sot_tui.git.working_copy.values import OfferedStep
+from sot_tui.git.working_copy.toolchains import LANGUAGES, ProjectFolder, SuggestedCommands
+from sot_tui.git.working_copy.values import OptionalStep
 from sot_tui.git.worktrees import join_names_with_limit
 
 _MAX_PARTS = 8
-_MAX_OFFERS = 30
+_MAX_OPTIONAL_STEPS = 30
 _SETUP_KINDS = (StepKind.INSTALL, StepKind.PREPARE)
 _USUAL_TASKS = {
     # Never `install`, which usually writes outside the project.
@@ -43,19 +43,19 @@ _NOTHING_NEW = {"pip", "setuptools", "wheel", "uv", "poetry", "-U", "--upgrade",
 _PRE_COMMIT = ".pre-commit-config.yaml"
 
 
-class Proposal(Record):
-    """The proposed set-up and check commands, notes on what was left out, and further steps that the user can add."""
+class SuggestedSetup(Record):
+    """The suggested set-up and check commands, notes on what was left out, and further steps that the user can add."""
 
     setup: str
     check: str
     unchecked: str
     """Names the code that the check does not test."""
     notes: list[str]
-    offers: list[OfferedStep]
+    optional_steps: list[OptionalStep]
 
 
-def propose_commands(root: ProjectFolder) -> Proposal:
-    """Build the proposal from the project's files.
+def suggest_setup(root: ProjectFolder) -> SuggestedSetup:
+    """Build the suggestion from the project's files.
 
     The project's "own" steps, from its manifests and task runner, make up the set-up and the check. Any other step is
     only offered, unless the own steps already run it or it installs outside the worktree.
@@ -68,20 +68,20 @@ def propose_commands(root: ProjectFolder) -> Proposal:
     others = [step for step in (*tasks, *ci.steps) if not _is_covered(root, step, own)]
     others += _list_pre_commit_steps(root, parts, [*own, *others])
     outside = [step for step in others if _installs_outside(root, step)]
-    offers = _make_offers(root, parts, [step for step in others if step not in outside])
+    optional_steps = _list_optional_steps(root, parts, [step for step in others if step not in outside])
     unchecked = [f"{part.folder} (too many parts)" for part in all_parts[_MAX_PARTS:]]
     notes = [
         _format_note("Left out, since it installs outside the worktree", [step.command for step in outside]),
         _format_note("Left out, since it needs CI or runs only sometimes", ci.left_out),
-        _format_note("Too many to offer", [offer.command for offer in offers[_MAX_OFFERS:]]),
+        _format_note("Too many to offer", [step.command for step in optional_steps[_MAX_OPTIONAL_STEPS:]]),
         _format_note("Not read", ci.unread),
     ]
-    return Proposal(
+    return SuggestedSetup(
         _join_steps([step for step in own if step.kind in _SETUP_KINDS]),
         _join_steps([step for step in own if step.kind not in _SETUP_KINDS]),
         _format_note("Not checked", [*unchecked, *_list_unchecked(root, parts, own)]),
         notes,
-        offers[:_MAX_OFFERS],
+        optional_steps[:_MAX_OPTIONAL_STEPS],
     )
 
 
@@ -130,7 +130,7 @@ def _list_usual_tasks(root: ProjectFolder, parts: list[ProjectPart]) -> Iterator
 
 
 def _is_ready(root: ProjectFolder, task: ProjectStep, parts: list[ProjectPart]) -> bool:
-    """Return whether a runner's task can be proposed, which needs every program that it calls to be available.
+    """Return whether a runner's task can be suggested, which needs every program that it calls to be available.
 
     Many a Makefile calls tools that only its author has installed.
     """
@@ -209,7 +209,7 @@ def _list_unchecked(root: ProjectFolder, parts: list[ProjectPart], steps: list[P
 
     # Code without a manifest may still be tested by a task.
     languages = LANGUAGES.keys() - {part.language for part in parts}
-    wholes = (ProjectPart("", name, "", ProposedCommands()) for name in languages if LANGUAGES[name].test_words)
+    wholes = (ProjectPart("", name, "", SuggestedCommands()) for name in languages if LANGUAGES[name].test_words)
     untested = [f"{part.manifest} (no tests found)" for part in parts if not is_tested(part)]
     return [*untested, *list_uncovered_code(root, [*parts, *filter(is_tested, wholes)])]
 
@@ -232,17 +232,17 @@ def _list_pre_commit_steps(
     return [run]
 
 
-def _make_offers(root: ProjectFolder, parts: list[ProjectPart], steps: list[ProjectStep]) -> list[OfferedStep]:
+def _list_optional_steps(root: ProjectFolder, parts: list[ProjectPart], steps: list[ProjectStep]) -> list[OptionalStep]:
     """Turn steps into offers that fit the project's environments, each with the scripts it runs, without duplicates."""
-    offers: dict[str, OfferedStep] = {}
+    optional_steps: dict[str, OptionalStep] = {}
     for step in steps:
         adapted = _adapt_to_environment(step, parts)
         if adapted:
             command = _join_steps([step.replace(command=adapted)])
             setting = "setup" if step.kind in _SETUP_KINDS else "check"
             scripts = tuple(script.describe() for script in list_scripts(root, command))
-            offers.setdefault(command, OfferedStep(command, setting, os.path.basename(step.source), scripts))
-    return list(offers.values())
+            optional_steps.setdefault(command, OptionalStep(command, setting, os.path.basename(step.source), scripts))
+    return list(optional_steps.values())
 
 
 def _adapt_to_environment(step: ProjectStep, parts: list[ProjectPart]) -> str:

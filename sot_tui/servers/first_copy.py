@@ -11,11 +11,11 @@ from sot_tui.servers import links, lost_copies, partial_clones, secrets, sending
 from sot_tui.servers.links import Link
 from sot_tui.servers.sending import ProjectBranch
 from sot_tui.servers.surveying import read_object_format
-from sot_tui.servers.values import CopyProposal, Survey, SurveyQuestion
+from sot_tui.servers.values import CopyLocation, Survey, SurveyQuestion
 lazy from sot_tui.comm.home import CommHome
 lazy from sot_tui.servers.connection import Server
 
-_MAX_PROPOSALS = 20
+_MAX_CANDIDATES = 20
 
 
 def count_unsent_commits(branch: ProjectBranch, survey: Survey) -> int:
@@ -30,7 +30,7 @@ def _name_home(home: CommHome) -> str:
     return names.get_configured_host_name(os.environ, home.procs)
 
 
-def propose_copy(server: Server, branch: ProjectBranch) -> CopyProposal:
+def locate_copy(server: Server, branch: ProjectBranch) -> CopyLocation:
     """Return where the project's copy is or, the first time, a folder that it could have."""
     files = secrets.list_copied_files(branch.project)
     link = links.find_link_of_project(os.environ, branch.project, server.name)
@@ -48,7 +48,7 @@ def propose_copy(server: Server, branch: ProjectBranch) -> CopyProposal:
         server.require_git()
         is_ready = is_linked and survey.has_commits
         lacking = secrets.find_lacking_secrets(server.home, files, survey)
-        return CopyProposal(
+        return CopyLocation(
             folder=folder,
             is_ready=is_ready,
             project=branch.project,
@@ -78,7 +78,7 @@ def _list_possible_folders(project: str, home: str) -> list[str]:
     """List the folder that the project has here, and then others. All keep its name, which the list shows."""
     name = os.path.basename(project)
     same = paths.abbreviate_home(project, os.path.realpath(paths.home_folder(os.environ)))
-    numbers = ("", *(f"-{number}" for number in range(2, _MAX_PROPOSALS)))
+    numbers = ("", *(f"-{number}" for number in range(2, _MAX_CANDIDATES)))
     return [same if same.startswith("~/") else f"~/{name}", *(f"~/from-{home}{number}/{name}" for number in numbers)]
 
 

@@ -36,7 +36,7 @@ class PlannedMerge(Record):
 
 
 @dataclass
-class MergeProposal:
+class MergeDialogModel:
     """The merge plans for one or more agents, plus the options chosen for all of them, such as the merge method.
 
     The engine sends one preview for each agent. A preview describes the variants of the merge, by method, clean-up and
@@ -256,7 +256,7 @@ class MergeProposal:
         return methods
 
     @property
-    def hands_over(self) -> bool:
+    def opens_pull_requests(self) -> bool:
         """Whether confirming opens each task's own pull request dialog, and queues nothing."""
         if self.method not in self.available_methods:
             return False
@@ -268,7 +268,7 @@ class MergeProposal:
     @property
     def needs_request_plans(self) -> bool:
         """Whether the chosen method is a combined pull request, which is planned differently."""
-        return self.method == PULL_REQUEST and self.method in self.available_methods and not self.hands_over
+        return self.method == PULL_REQUEST and self.method in self.available_methods and not self.opens_pull_requests
 
     @property
     def target_branches_text(self) -> str:
@@ -339,7 +339,7 @@ class MergeProposal:
         if self.is_for_single_agent and self.previews[0].error:
             return self.previews[0].error
         needs_review = self.is_for_single_agent and self.previews[0].needs_review
-        if self.hands_over and not needs_review:
+        if self.opens_pull_requests and not needs_review:
             return ""
         if self.method == PULL_REQUEST and self.method not in self.available_methods:
             key = key_label_for("method", KeyContext.MERGE)
