@@ -10,7 +10,7 @@ import sys
 from contextlib import suppress
 
 from sot_tui.base import options, start_lock, user_input
-from sot_tui.base.errors import SotError, UsageError
+from sot_tui.base.errors import ExitCode, SotError, UsageError
 from sot_tui.cli.shared.console import print_stderr, write_stdout
 from sot_tui.client import endpoints, topology
 from sot_tui.comm import names
@@ -132,7 +132,7 @@ def _run_command_and_report_errors(args: list[str]) -> int:
     try:
         return _parse_args_and_run_command(args)
     except KeyboardInterrupt:
-        return 130
+        return ExitCode.INTERRUPTED
     except SotError as error:
         print_stderr(f"sotd: {error.message}")
         return 2 if isinstance(error, UsageError) else 1
@@ -188,13 +188,13 @@ def _dispatch_command(args: list[str], values: dict[str, str]) -> int:
 
 
 def _run_comm_subcommand(args: list[str]) -> int:
-    verbs = {script.removeprefix("comm-").removesuffix(".sh"): verb for script, verb in SCRIPTS.items()}
-    if args and args[0] not in verbs:
+    commands = {script.removeprefix("comm-").removesuffix(".sh"): command for script, command in SCRIPTS.items()}
+    if args and args[0] not in commands:
         other_sotd.exec_other_sotd_if_present(os.environ, ["comm", *args])
-    if not args or args[0] not in verbs:
+    if not args or args[0] not in commands:
         message = f"comm has no command {args[0]!r}" if args else "comm needs a command"
-        raise UsageError(f"{message}; use one of {', '.join(verbs)}")
-    return dispatch.main([verbs[args[0]], *args[1:]])
+        raise UsageError(f"{message}; use one of {', '.join(commands)}")
+    return dispatch.main([commands[args[0]], *args[1:]])
 
 
 def _run_daemon(extra: list[str], values: dict[str, str]) -> int:

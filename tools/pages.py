@@ -11,7 +11,6 @@ tools/pages.py --check    write nothing; fail if a page is out of date
 import argparse
 import re
 import sys
-from importlib import import_module
 from pathlib import Path
 
 from sot_tui import sotd
@@ -204,8 +203,8 @@ def _format_action_keys(action: actions.UserAction) -> str:
 
 def render_commands_page() -> str:
     """Return the text of commands.md: an alphabetical index, then each command's help."""
-    index = ", ".join(f"[`{verb}`](#sot-tui-{verb})" for verb in sorted(dispatch.VERBS))
-    usages = {f"sot-tui {verb}": import_module(dispatch.subcommand_module_name(verb)).USAGE for verb in dispatch.VERBS}
+    index = ", ".join(f"[`{verb}`](#sot-tui-{verb})" for verb in sorted(dispatch.SUBCOMMANDS))
+    usages = {f"sot-tui {verb}": dispatch.SUBCOMMANDS[verb].load().USAGE for verb in dispatch.SUBCOMMANDS}
     sections = (f"\n## {name}\n\n```text\n{usage}```\n" for name, usage in {**usages, "sotd": sotd.USAGE}.items())
     return f"{_COMMANDS_HEAD}{index}, [`sotd`](#sotd)\n{''.join(sections)}{_COMMANDS_FOOT}"
 

@@ -20,6 +20,8 @@ class ExitCode(IntEnum):
     """The identity slot belongs to another project (VRB-04)."""
     BUSY = 75
     """A writer has locked the inbox; try again (RDR-04)."""
+    INTERRUPTED = 130
+    """The conventional shell exit code after Ctrl-C."""
 
 
 class SotError(Exception):

@@ -7,106 +7,91 @@ becomes a one-line message and an exit code, never a traceback.
 import gc
 import os
 import sys
-from contextlib import nullcontext, suppress
+from contextlib import suppress
 from types import ModuleType
-lazy import signal
 lazy from difflib import get_close_matches
 
-lazy from sot_tui.base import crash_log, start_lock
 lazy from sot_tui.base.about import get_package_version
-lazy from sot_tui.base.errors import RefusedError, SotError, StdoutWriteError, UsageError, describe_error
+lazy from sot_tui.base.errors import ExitCode, SotError, StdoutWriteError, UsageError, describe_error
 lazy from sot_tui.cli import startup
 lazy from sot_tui.cli.commands.machines import on_machine
+lazy from sot_tui.cli.dashboard import open_dashboard
 lazy from sot_tui.cli.printing.agent_list import print_agent_list
 lazy from sot_tui.cli.shared import agent_command
 lazy from sot_tui.cli.shared.command_overview import format_full_help, format_short_help
 lazy from sot_tui.cli.shared.console import print_help_if_requested, print_stderr, set_typed_command, write_stdout
 lazy from sot_tui.cli.shared.person import is_read_by_person
 lazy from sot_tui.comm.home import PROTOCOL_VERSION
-lazy from sot_tui.screens.launch import main as open_dashboard
 lazy from sot_tui.setup import raw_terminal
 lazy from sot_tui.setup.libraries import describe_library_conflict
 lazy from sot_tui.setup.scripts import subcommand_for_script
 
-VERBS = {
-    "join": "register this session so it can send and receive messages",
-    "send": "send a message to one agent, or to all",
-    "prompt": "give an agent a prompt, or queue it",
-    "poll": "show new messages and mark them as read",
-    "list": "list the agents and what they are doing",
-    "explain": "show the evidence for an agent's status",
-    "changes": "show an agent's branch and changed files",
-    "plan": "run a list of tasks, each in a worktree of its own",
-    "show": "read a task's result, or an agent's last answer",
-    "accept": "accept a task's work as you have seen it",
-    "reject": "reject a task's work; nothing is deleted",
-    "review": "have another agent review an agent's changes",
-    "needs": "list the requests that are waiting for you",
-    "ask": "ask an agent or the user a question",
-    "answer": "answer a request or a question",
-    "wait": "wait for an answer, or until an agent is done",
-    "away": "turn away mode on or off",
-    "find": "search all past conversations",
-    "finished": "list the work finished today and this week",
-    "status": "report what this session is doing",
-    "leave": "unregister this session, or one that no longer exists",
-    "relay": "send a message through the machine that links the others",
-    "spawn": "start an agent in a project",
-    "despawn": "end an agent and take it off the list (undoes spawn)",
-    "probe": "start a shell in a folder of its own, for experiments",
-    "session-start": "join at the start of a session",
-    "setup": "set up the agents in your other terminals",
-    "hook": "handle an agent's event (agents run this themselves)",
-    "prompt-channel": "carry prompts to Claude Code (its plugin runs this)",
-    "hooks": "install, check or remove the agents' hooks",
-    "context": "show this session's name, project and files",
-    "self-audit": "find sessions registered under the wrong project",
-    "lock-clear": "unlock the address book (the list of agents) after a crash",
-    "merge": "merge an agent's branch, and clean up",
-    "worktree-new": "create a git worktree and start an agent in it",
-    "worktree-clean": "remove worktrees that have been merged",
-    "worktree-status": "show each worktree's changes and agent",
-    "worktree-sync": "remind agents whose worktree is behind, or merge",
-    "install": "install the shell scripts for messages",
-    "machine": "add, list or remove the other machines in the list",
-    "service": "start the background service at login",
-    "notify": "send a push notification for an agent's event",
-    "notifyd": "run the push notifier on its own",
-    "session-metadata": "print the title of a session's notifications",
-    "doctor": "check your setup and suggest fixes",
-    "info": "show all paths and settings",
-    "web": "serve the dashboard to a browser on this machine",
-    "screen": "replay a recording and show the status detected in it",
-    "record": "record the terminal of an agent or a program",
-    "completion": "print the Tab completion script for bash, zsh or fish",
-    "man": "show the manual",
+
+class Subcommand:
+    """An entry of the table below. It is no `Record`, because a broken library must be reported in one line."""
+
+    def __init__(self, module: str, summary: str) -> None:
+        self.module = module
+        """The name below `sot_tui` of the module with the command's `USAGE` and `main(argv)`."""
+        self.summary = summary
+
+    def load(self) -> ModuleType:
+        return __import__(f"sot_tui.{self.module}", fromlist=["main"])
+
+
+SUBCOMMANDS = {
+    "join": Subcommand("cli.commands.join", "register this session so it can send and receive messages"),
+    "send": Subcommand("cli.commands.send", "send a message to one agent, or to all"),
+    "prompt": Subcommand("cli.commands.prompt", "give an agent a prompt, or queue it"),
+    "poll": Subcommand("cli.commands.poll", "show new messages and mark them as read"),
+    "list": Subcommand("cli.commands.list", "list the agents and what they are doing"),
+    "explain": Subcommand("cli.commands.explain", "show the evidence for an agent's status"),
+    "changes": Subcommand("cli.commands.worktree.changes", "show an agent's branch and changed files"),
+    "plan": Subcommand("cli.commands.tasks.plan", "run a list of tasks, each in a worktree of its own"),
+    "show": Subcommand("cli.commands.tasks.show", "read a task's result, or an agent's last answer"),
+    "accept": Subcommand("cli.commands.tasks.accept", "accept a task's work as you have seen it"),
+    "reject": Subcommand("cli.commands.tasks.reject", "reject a task's work; nothing is deleted"),
+    "review": Subcommand("cli.commands.worktree.review", "have another agent review an agent's changes"),
+    "needs": Subcommand("cli.commands.needs", "list the requests that are waiting for you"),
+    "ask": Subcommand("cli.commands.questions.ask", "ask an agent or the user a question"),
+    "answer": Subcommand("cli.commands.answer", "answer a request or a question"),
+    "wait": Subcommand("cli.commands.questions.wait", "wait for an answer, or until an agent is done"),
+    "away": Subcommand("cli.commands.away", "turn away mode on or off"),
+    "find": Subcommand("cli.commands.history.find", "search all past conversations"),
+    "finished": Subcommand("cli.commands.history.finished", "list the work finished today and this week"),
+    "status": Subcommand("cli.commands.status", "report what this session is doing"),
+    "leave": Subcommand("cli.commands.leave", "unregister this session, or one that no longer exists"),
+    "relay": Subcommand("cli.commands.relay", "send a message through the machine that links the others"),
+    "spawn": Subcommand("cli.commands.spawn", "start an agent in a project"),
+    "despawn": Subcommand("cli.commands.despawn", "end an agent and take it off the list (undoes spawn)"),
+    "probe": Subcommand("cli.commands.probe", "start a shell in a folder of its own, for experiments"),
+    "session-start": Subcommand("cli.commands.session_start", "join at the start of a session"),
+    "setup": Subcommand("cli.commands.setup.setup", "set up the agents in your other terminals"),
+    "hook": Subcommand("cli.commands.hook", "handle an agent's event (agents run this themselves)"),
+    "prompt-channel": Subcommand("cli.commands.prompt_channel", "carry prompts to Claude Code (its plugin runs this)"),
+    "hooks": Subcommand("cli.commands.hooks", "install, check or remove the agents' hooks"),
+    "context": Subcommand("cli.commands.context", "show this session's name, project and files"),
+    "self-audit": Subcommand("cli.commands.self_audit", "find sessions registered under the wrong project"),
+    "lock-clear": Subcommand("cli.commands.lock_clear", "unlock the address book (the list of agents) after a crash"),
+    "merge": Subcommand("cli.commands.worktree.merge", "merge an agent's branch, and clean up"),
+    "worktree-new": Subcommand("cli.commands.worktree.new", "create a git worktree and start an agent in it"),
+    "worktree-clean": Subcommand("cli.commands.worktree.clean", "remove worktrees that have been merged"),
+    "worktree-status": Subcommand("cli.commands.worktree.status", "show each worktree's changes and agent"),
+    "worktree-sync": Subcommand("cli.commands.worktree.sync", "remind agents whose worktree is behind, or merge"),
+    "install": Subcommand("cli.commands.setup.install", "install the shell scripts for messages"),
+    "machine": Subcommand("cli.commands.machines.machine", "add, list or remove the other machines in the list"),
+    "service": Subcommand("cli.commands.service", "start the background service at login"),
+    "notify": Subcommand("cli.commands.notify", "send a push notification for an agent's event"),
+    "notifyd": Subcommand("cli.commands.notifyd", "run the push notifier on its own"),
+    "session-metadata": Subcommand("cli.commands.session_metadata", "print the title of a session's notifications"),
+    "doctor": Subcommand("cli.commands.doctor", "check your setup and suggest fixes"),
+    "info": Subcommand("cli.commands.info", "show all paths and settings"),
+    "web": Subcommand("web.server", "serve the dashboard to a browser on this machine"),
+    "screen": Subcommand("cli.commands.recordings.screen", "replay a recording and show the status detected in it"),
+    "record": Subcommand("cli.commands.recordings.record", "record the terminal of an agent or a program"),
+    "completion": Subcommand("cli.manual.completion", "print the Tab completion script for bash, zsh or fish"),
+    "man": Subcommand("cli.manual.man", "show the manual"),
 }
-"""Each subcommand and its summary. Its module is in `cli/commands/`, unless listed in `EXTERNAL_MODULES`."""
-_SUBPACKAGES = {
-    "ask": "questions",
-    "wait": "questions",
-    "plan": "tasks",
-    "accept": "tasks",
-    "reject": "tasks",
-    "changes": "worktree",
-    "merge": "worktree",
-    "review": "worktree",
-    "find": "history",
-    "finished": "history",
-    "setup": "setup",
-    "install": "setup",
-    "machine": "machines",
-}
-"""The subpackage of `verbs` for subcommands whose name does not include it."""
-EXTERNAL_MODULES = {
-    "screen": "sot_tui.cli.commands.recordings.screen",
-    "record": "sot_tui.cli.commands.recordings.record",
-    "show": "sot_tui.cli.commands.tasks.show",
-    "web": "sot_tui.web.server",
-    "completion": "sot_tui.cli.manual.completion",
-    "man": "sot_tui.cli.manual.man",
-}
-"""Subcommands that no hook runs. They are outside `cli/commands/` because they need imports forbidden there."""
 _GUESSES = {
     ("start", "new", "run", "create", "add", "launch"): "'spawn' for one agent, or 'plan' for a list",
     ("stop", "kill", "end", "rm", "remove", "delete", "cancel", "close"): (
@@ -138,8 +123,6 @@ READ_ONLY = "--readonly"
 """The option that opens a read-only dashboard."""
 ON_MACHINE = "--on"
 """The option that runs the dashboard or a subcommand against one other machine."""
-INTERRUPTED = 130
-"""The conventional shell exit code after Ctrl-C."""
 PIPE_CLOSED = 141
 """The conventional shell exit code for a broken pipe."""
 
@@ -163,7 +146,7 @@ def main(argv: list[str] | None = None) -> int:
         return _run_dashboard_and_report_errors(args)  # it is long-running, and stops its own threads
     gc.disable()
     is_script = bool(os.environ.pop(_SCRIPT_VARIABLE, "") or implied)
-    if command[0] in VERBS and not is_script:
+    if command[0] in SUBCOMMANDS and not is_script:
         set_typed_command(command[0])
     code = _run_command_and_report_errors(args)
     for stream in (sys.stdout, sys.stderr):
@@ -184,8 +167,8 @@ def _subcommand_from_program_name(program: str) -> list[str]:
     """Return the subcommand implied by the executable's name, such as `["poll"]` for `comm-poll.sh`."""
     if not os.path.basename(program).startswith("comm-"):
         return []
-    verb = subcommand_for_script(program)
-    return [verb] if verb else []
+    name = subcommand_for_script(program)
+    return [name] if name else []
 
 
 def _run_command_and_report_errors(argv: list[str]) -> int:
@@ -195,9 +178,9 @@ def _run_command_and_report_errors(argv: list[str]) -> int:
         return 1
     _fill_closed_stdio_with_devnull()
     try:
-        return _dispatch_command(_decode_args_as_utf8(argv))
+        return _dispatch_command(argv)
     except KeyboardInterrupt:
-        return INTERRUPTED
+        return ExitCode.INTERRUPTED
     except Exception as error:  # noqa: BLE001  (top level: print one line, never a traceback)
         return _report_exception(error)
 
@@ -221,10 +204,10 @@ def _run_command_on_other_machine(host: str, args: list[str]) -> int:
     """Open the dashboard for one other machine, or run a subcommand against it."""
     machine = on_machine.resolve_machine(host)
     if args in ([], [READ_ONLY]):
-        return _open_dashboard(readonly=bool(args), on=host)
+        return open_dashboard(readonly=bool(args), on=host, is_run_by_agent=_is_run_by_agent())
     if args[0] not in on_machine.RUN_HERE:
         return on_machine.run_on_remote_machine(machine, args)
-    module = __import__(subcommand_module_name(args[0]), fromlist=["main"])
+    module = SUBCOMMANDS[args[0]].load()
     if print_help_if_requested(args[1:2], module.USAGE):
         return 0
     if _wants_dashboard_lines(args):
@@ -246,36 +229,36 @@ def _dispatch_command(args: list[str]) -> int:
 
 def _dispatch_local_command(args: list[str]) -> int:
     if not args or args == [READ_ONLY]:
-        return _open_dashboard(readonly=bool(args))
-    if args[0] == "help" and args[1:] and args[1] in VERBS:
+        return open_dashboard(readonly=bool(args), is_run_by_agent=_is_run_by_agent())
+    if args[0] == "help" and args[1:] and args[1] in SUBCOMMANDS:
         args = [args[1], "--help"]
-    verb = args[0]
-    if verb in VERBS:
-        # Import by name, so that only this subcommand is loaded.
-        module = __import__(subcommand_module_name(verb), fromlist=["main"])
+    name = args[0]
+    if name in SUBCOMMANDS:
+        module = SUBCOMMANDS[name].load()
         text_after = module.text_after(args[1:]) if hasattr(module, "text_after") else None
         if print_help_if_requested(args[1:], module.USAGE, text_after):
             return 0
-        if verb != "hook" and _is_run_by_agent():
-            agent_command.prepare(verb)
+        if name != "hook" and _is_run_by_agent():
+            agent_command.prepare(name)
             if failure := agent_command.explain_certain_failure(args):
                 print_stderr(failure)
                 return 1
-        if verb not in NEVER_UPGRADE:
-            startup.prepare_for_command(verb, is_run_by_agent=_is_run_by_agent())
+        if name not in NEVER_UPGRADE:
+            startup.prepare_for_command(name, is_run_by_agent=_is_run_by_agent())
         return _run_subcommand(module, args)
-    if verb in {"-h", "--help", "help", "--help-all"}:
+    if name in {"-h", "--help", "help", "--help-all"}:
         # Scripts read the list of commands from --help, so only a terminal gets the short one.
-        write_stdout(format_short_help(VERBS) if verb != "--help-all" and os.isatty(1) else format_full_help(VERBS))
+        format_help = format_short_help if name != "--help-all" and os.isatty(1) else format_full_help
+        write_stdout(format_help({command: entry.summary for command, entry in SUBCOMMANDS.items()}))
         return 0
-    if verb == "--version":
+    if name == "--version":
         write_stdout(_format_version() + "\n")
         return 0
-    if verb == READ_ONLY:
+    if name == READ_ONLY:
         print_stderr(f"sot-tui: {READ_ONLY} opens the dashboard and takes no arguments")
     else:
         print_stderr(
-            f"sot-tui: there is no command '{verb}'{_suggest_similar_command(verb)}; sot-tui --help-all lists them"
+            f"sot-tui: there is no command '{name}'{_suggest_similar_command(name)}; sot-tui --help-all lists them"
         )
     return 2
 
@@ -288,40 +271,6 @@ def _run_subcommand(module: ModuleType, args: list[str]) -> int:
     if _wants_dashboard_lines(args):
         return print_agent_list(local_only="--local" in args)
     return int(module.main(args[1:]))
-
-
-def subcommand_module_name(verb: str) -> str:
-    if verb in EXTERNAL_MODULES:
-        return EXTERNAL_MODULES[verb]
-    if verb in _SUBPACKAGES:
-        return f"sot_tui.cli.commands.{_SUBPACKAGES[verb]}.{verb}"
-    module = verb.replace("worktree-", "worktree.").replace("-", "_")
-    return f"sot_tui.cli.commands.{module}"
-
-
-def _open_dashboard(*, readonly: bool, on: str = "") -> int:
-    if not (os.isatty(0) and os.isatty(1)) and not os.environ.get("TEXTUAL_DRIVER"):
-        print_stderr(
-            "sot-tui: the dashboard needs a terminal; `sot-tui list` lists the agents, `sot-tui --help` says more"
-        )
-        return 2
-    # Until the dashboard installs its own handlers. A KeyboardInterrupt raised in an import callback would be lost.
-    signal.signal(signal.SIGINT, lambda *_: os._exit(INTERRUPTED))
-    gc.disable()  # until the first frame is drawn; startup creates little garbage
-    reason = describe_library_conflict(pinned_only=True)
-    if reason:
-        raise RefusedError(reason)
-    if not readonly:
-        startup.prepare_for_dashboard(is_run_by_agent=_is_run_by_agent())
-    try:
-        with nullcontext() if readonly else start_lock.holding(os.environ):
-            return open_dashboard(readonly=readonly, on=on) if on else open_dashboard(readonly=readonly)
-    except SotError:
-        raise
-    except Exception as error:  # noqa: BLE001  (any crash, from the first import on)
-        report = crash_log.report_crash(os.environ, error)
-        print_stderr(*f"sot-tui: {describe_library_conflict() or report}".splitlines())
-        return 1
 
 
 def _report_exception(error: Exception) -> int:
@@ -354,22 +303,11 @@ def _fill_closed_stdio_with_devnull() -> None:
             os.set_inheritable(descriptor, True)
 
 
-def _decode_args_as_utf8(args: list[str]) -> list[str]:
-    """Decode the arguments as UTF-8, falling back to the locale's encoding for invalid bytes."""
-    if sys.getfilesystemencoding() == "utf-8":
-        return args
-    decoded = list(args)
-    for index, arg in enumerate(args):
-        with suppress(UnicodeError):
-            decoded[index] = os.fsencode(arg).decode()
-    return decoded
-
-
 def _suggest_similar_command(arg: str) -> str:
     for guesses, suggestion in _GUESSES.items():
         if arg in guesses:
             return f", perhaps {suggestion}"
-    matches = get_close_matches(arg, VERBS, n=1)
+    matches = get_close_matches(arg, SUBCOMMANDS, n=1)
     return f", perhaps '{matches[0]}'" if matches else ""
 
 

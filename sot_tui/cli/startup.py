@@ -18,11 +18,11 @@ lazy from sot_tui.engine.daemon import restart
 lazy from sot_tui.identity import user_check
 
 
-def prepare_for_command(verb: str, *, is_run_by_agent: bool) -> None:
+def prepare_for_command(command: str, *, is_run_by_agent: bool) -> None:
     """Raises MigrationError if the command cannot use the home."""
     if message := _wait_for_starting_engine() or _deal_with_older_engine():
         print_stderr(f"sot-tui: {message}")
-    _migrate_home(verb, is_run_by_agent=is_run_by_agent)
+    _migrate_home(command, is_run_by_agent=is_run_by_agent)
 
 
 def prepare_for_dashboard(*, is_run_by_agent: bool) -> None:
@@ -30,8 +30,8 @@ def prepare_for_dashboard(*, is_run_by_agent: bool) -> None:
     _migrate_home("", is_run_by_agent=is_run_by_agent)
 
 
-def _migrate_home(verb: str, *, is_run_by_agent: bool) -> None:
-    migrate_for_command(os.environ, verb)
+def _migrate_home(command: str, *, is_run_by_agent: bool) -> None:
+    migrate_for_command(os.environ, command)
     is_read_by_user = os.isatty(2) and not (is_run_by_agent or _is_in_our_terminal())
     if is_read_by_user and (note := take_note(os.environ)):
         print_stderr(f"sot-tui: {note}")
@@ -75,7 +75,7 @@ def _deal_with_older_engine() -> str | None:
             return message
         return _ask_once_for_restart(home)
     except OSError, SotError:
-        return None  # no engine has run yet, or the verb reports what is wrong
+        return None  # no engine has run yet, or the command reports what is wrong
 
 
 def _ask_once_for_restart(home: CommHome) -> str | None:

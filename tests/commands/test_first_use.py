@@ -95,7 +95,7 @@ def test_likely_guess_points_to_the_command(person, guess, meant):
 
 
 def test_no_guess_is_a_command():
-    assert dispatch.VERBS.keys().isdisjoint(guess for guesses in dispatch._GUESSES for guess in guesses)
+    assert dispatch.SUBCOMMANDS.keys().isdisjoint(guess for guesses in dispatch._GUESSES for guess in guesses)
 
 
 def test_list_has_the_dashboards_lines_for_a_person_and_addresses_for_an_agent(night, person, other_machines):

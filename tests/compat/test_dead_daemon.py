@@ -46,7 +46,7 @@ NEED_A_DAEMON = ("prompt @", "answer", "away on", "spawn")
 LINES = [
     *(
         f"sot-tui {verb} {words}"
-        for verb in sorted(dispatch.VERBS, key="leave".__eq__)
+        for verb in sorted(dispatch.SUBCOMMANDS, key="leave".__eq__)
         for words in ARGUMENTS.get(verb, [""])
     ),
     *(f"sotd {words}" for words in ("stop", "stdio-bridge", "moved ~/gone", "restart", "stop")),

@@ -3,7 +3,6 @@
 import re
 import shlex
 import textwrap
-from importlib import import_module
 
 import pytest
 
@@ -53,8 +52,8 @@ def test_toml_example_loads_without_a_warning(tmp_path, text):
 @pytest.mark.parametrize("line", find_examples(r"(?m)^    (?:\$ )?sot-tui ([a-z].*)"))
 def test_command_example_uses_only_options_that_exist(line):
     verb, *args = shlex.split(re.split(r" (?:&&|\||\\$)", line)[0], comments=True)
-    assert verb in dispatch.VERBS
-    assert not options.parse_args(args, import_module(dispatch.subcommand_module_name(verb)).USAGE).error
+    assert verb in dispatch.SUBCOMMANDS
+    assert not options.parse_args(args, dispatch.SUBCOMMANDS[verb].load().USAGE).error
 
 
 def test_new_settings_file_fits_one_screen_and_its_examples_load(tmp_path):

@@ -16,6 +16,7 @@ import pytest
 import sot_tui
 from sot_tui.agents import catalog
 from sot_tui.cli import dispatch
+from tests.support.forking.server import HEAVY_COMMANDS
 
 PACKAGE = Path(sot_tui.__file__).parent
 
@@ -70,7 +71,7 @@ def _modules(room: str) -> list[str]:
 
 
 def _verbs() -> list[str]:
-    return sorted(dispatch.VERBS.keys() - dispatch.EXTERNAL_MODULES.keys())
+    return sorted(dispatch.SUBCOMMANDS.keys() - HEAVY_COMMANDS)
 
 
 def _check(loaded: list[str], weight: Weight) -> None:
@@ -121,7 +122,7 @@ def test_verb_run_through_the_entry_point_loads_no_heavy_modules(verb: str, comm
     assert "Traceback" not in ran.stderr
     names = [line.rpartition("|")[2].strip() for line in ran.stderr.splitlines() if line.startswith("import time:")]
     ours = names[names.index("sot_tui") :]  # what stands before it, the interpreter loads for itself
-    assert dispatch.subcommand_module_name(verb) in ours
+    assert f"sot_tui.{dispatch.SUBCOMMANDS[verb].module}" in ours
     # Without arguments, `review` must find out whether an agent runs it, and so reads the agents' definitions.
     never = HEAVY - {"tomllib"} if verb == "review" else HEAVY
     _check(ours, Weight(never, ROOMS["verbs"].reaches | {"migrations"}, standard_library_only=True))

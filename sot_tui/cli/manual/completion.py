@@ -84,7 +84,7 @@ def _complete_subcommand(program: str) -> list[str]:
     if program == "sotd":
         return [*(form.split()[0] for form in usage.extract_usage_lines(sotd.USAGE, program)), "--help"]
     return [
-        *(f"{verb}\t{description}" for verb, description in dispatch.VERBS.items()),
+        *(f"{name}\t{command.summary}" for name, command in dispatch.SUBCOMMANDS.items()),
         dispatch.READ_ONLY,
         dispatch.ON_MACHINE,
         "--help",
@@ -94,13 +94,13 @@ def _complete_subcommand(program: str) -> list[str]:
 
 
 def _complete_argument(program: str, before: list[str], word: str) -> list[str]:
-    verb = before[0]
-    if "--" in before or (program != "sotd" and verb not in dispatch.VERBS):
+    command = before[0]
+    if "--" in before or (program != "sotd" and command not in dispatch.SUBCOMMANDS):
         return []
     syntax = (
-        usage.parse_usage_syntax(sotd.USAGE, f"sotd {verb}")
+        usage.parse_usage_syntax(sotd.USAGE, f"sotd {command}")
         if program == "sotd"
-        else usage.parse_usage_syntax(usage.load_subcommand_help(verb), f"sot-tui {verb}")
+        else usage.parse_usage_syntax(usage.load_subcommand_help(command), f"sot-tui {command}")
     )
     if value := syntax.options.get(before[-1]):
         return _complete_placeholder("ACCOUNT" if before[-1] == "--account" else value, word)

@@ -77,8 +77,8 @@ def main(argv: list[str]) -> int:
 def render_man_page() -> str:
     """Return the man page's roff source."""
     helps = {
-        f"sot-tui {verb}": f"{description[0].upper()}{description[1:]}.\n\n{usage.load_subcommand_help(verb)}"
-        for verb, description in dispatch.VERBS.items()
+        f"sot-tui {name}": f"{command.summary[0].upper()}{command.summary[1:]}.\n\n{usage.load_subcommand_help(name)}"
+        for name, command in dispatch.SUBCOMMANDS.items()
     }
     sections = (
         f".SS {_escape_roff(name)}\n" + ".PP\n".join(map(_render_paragraph, text.strip().split("\n\n")))

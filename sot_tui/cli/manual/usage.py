@@ -7,8 +7,8 @@ directly follows it.
 import ast
 import os
 import re
-from importlib import import_module
 
+import sot_tui
 from sot_tui.base.records import Record
 from sot_tui.cli import dispatch
 
@@ -31,19 +31,19 @@ class SubcommandSyntax(Record):
     """Maps a subcommand to the choices (`a|b`) that follow it."""
 
 
-def load_subcommand_help(verb: str) -> str:
+def load_subcommand_help(name: str) -> str:
     """Return a subcommand's help text.
 
     If the module's `USAGE` is a string literal, it is read from the source. An import would fail while the wheel is
     built, because sot-tui's dependencies are not installed then.
     """
-    module = dispatch.subcommand_module_name(verb)
-    with open(os.path.join(os.path.dirname(dispatch.__file__), *module.split(".")[1:]) + ".py", "rb") as file:
+    command = dispatch.SUBCOMMANDS[name]
+    with open(os.path.join(*sot_tui.__path__, *command.module.split(".")) + ".py", "rb") as file:
         for statement in ast.parse(file.read()).body:
             match statement:
                 case ast.Assign([ast.Name("USAGE")], ast.Constant(str(text))):
                     return text
-    return str(import_module(module).USAGE)
+    return str(command.load().USAGE)
 
 
 def extract_usage_lines(usage: str, command: str) -> list[str]:

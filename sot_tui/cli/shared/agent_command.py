@@ -1,4 +1,4 @@
-"""What comes before a verb that an agent runs, which may be inside its sandbox, or outside with our approval."""
+"""What comes before a command that an agent runs, which may be inside its sandbox, or outside with our approval."""
 
 import os
 
@@ -7,16 +7,16 @@ from sot_tui.comm.home import get_current_comm_home
 lazy from sot_tui.cli.shared.sandbox_failure import explain_failure_in_sandbox
 lazy from sot_tui.identity.server_thread import prepare_subcommand_environment
 
-_TALK_VERBS = ("poll", "status", "send", "ask", "answer", "join", "plan", "review", "context", "show")
+_TALK_COMMANDS = ("poll", "status", "send", "ask", "answer", "join", "plan", "review", "context", "show")
 """Those that a sandbox can keep from working."""
 
 
-def prepare(verb: str) -> None:
+def prepare(command: str) -> None:
     """Adjust this process's environment."""
-    if verb == "poll":
+    if command == "poll":
         drop_writable_folders_from_path()
     if os.environ.get("CODEX_THREAD_ID"):  # it may have the environment of a shared server
-        prepare_subcommand_environment(get_current_comm_home(), os.environ, verb)
+        prepare_subcommand_environment(get_current_comm_home(), os.environ, command)
 
 
 def drop_writable_folders_from_path() -> None:
@@ -28,7 +28,7 @@ def drop_writable_folders_from_path() -> None:
 
 def explain_certain_failure(args: list[str]) -> str | None:
     """Return the error of a command that the agent's sandbox keeps from working, or None."""
-    if args[0] not in _TALK_VERBS:
+    if args[0] not in _TALK_COMMANDS:
         return None
     home = get_current_comm_home()
     folder = home.path if os.path.exists(home.path) else os.path.dirname(home.path)

@@ -34,9 +34,9 @@ _typed_command = ""
 """The subcommand that this process runs; empty if it was run through a `comm-*.sh` script."""
 
 
-def set_typed_command(verb: str) -> None:
+def set_typed_command(command: str) -> None:
     global _typed_command  # noqa: PLW0603  (a process runs one command, and every layer prints its errors here)
-    _typed_command = verb
+    _typed_command = command
 
 
 def is_script() -> bool:
@@ -58,9 +58,9 @@ def name_typed_commands(message: str) -> str:
         return message
     if colon and speaker in {"sot-tui", *SCRIPTS}:
         message = f"sot-tui {_typed_command}: {rest}"
-    for script, verb in SCRIPTS.items():
+    for script, command in SCRIPTS.items():
         # After a slash, the name is part of a file's path.
-        message = message.replace(f" {script}", f" sot-tui {verb}").replace(f"({script}", f"(sot-tui {verb}")
+        message = message.replace(f" {script}", f" sot-tui {command}").replace(f"({script}", f"(sot-tui {command}")
     return message
 
 

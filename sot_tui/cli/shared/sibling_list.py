@@ -7,7 +7,6 @@ from sot_tui.base.errors import UnreadableError
 from sot_tui.base.text import sanitize_line
 from sot_tui.git.changed_paths import list_changed_paths
 from sot_tui.git.worktrees import join_names_with_limit
-lazy from sot_tui.cli.shared.text_listing import TextListing
 lazy from sot_tui.fleet.planned.task_file import StoredTask
 lazy from sot_tui.fleet.planned.values import PlannedTask
 
@@ -16,19 +15,18 @@ _GIT_SECS = 20.0
 _MAX_FILES = 20
 
 
-def format_sibling_tasks(listing: TextListing, siblings: Sequence[StoredTask]) -> list[str]:
-    """Return each task's usual entry, with the files that it has changed."""
+def format_sibling_tasks(siblings: Sequence[StoredTask], entries: Sequence[list[str]]) -> list[str]:
+    """Return each task's entry, with the files that it has changed. A task without an agent has an empty entry."""
     deadline = time.monotonic() + _GIT_SECS
     lines = ["the other tasks of your list:"]
-    for sibling in siblings:
+    for sibling, entry in zip(siblings, entries, strict=True):
         task = sibling.task
-        agent = listing.find_agent_of_task(sibling)
-        if agent:
-            lines += listing.format_agent(agent)
+        if entry:
+            lines += entry
         else:
             state = "unknown" if sibling.row else "not started"
             lines.append(sanitize_line(f"  {task.listed_as}  [{state}]  {task.title}"))
-        if agent or sibling.row:
+        if entry or sibling.row:
             lines.append(sanitize_line(f"    changed: {_describe_changed_files(task, deadline - time.monotonic())}"))
     return lines
 

@@ -78,21 +78,22 @@ class TextListing:
     def format(self) -> str:
         """Return the registered agents, the caller's fellow tasks, the agents without an address, and planned tasks."""
         siblings = self._list_sibling_tasks()
-        sibling_agents = [agent for agent in map(self.find_agent_of_task, siblings) if agent]
+        sibling_agents = [self._find_agent_of_task(sibling) for sibling in siblings]
         sibling_ids = {sibling.task.id for sibling in siblings}
         lines = [self._format_title()]
         for agent in self._registered:
             if agent not in sibling_agents:
-                lines += self.format_agent(agent)
+                lines += self._format_agent(agent)
         if not self._registered:
             lines.append("  (none)")
         if siblings:
-            lines += format_sibling_tasks(self, siblings)
+            entries = [self._format_agent(agent) if agent else [] for agent in sibling_agents]
+            lines += format_sibling_tasks(siblings, entries)
         others = [agent for agent in self._unregistered if agent not in sibling_agents]
         if others:
             lines.append("on this machine, without an address (no messages until they run sot-tui join):")
         for agent in others:
-            lines += self.format_agent(agent)
+            lines += self._format_agent(agent)
         if others and self._is_terminal:
             lines.append(_ADDRESS_ADVICE)
         planned = [task for task in self._list_waiting_tasks() if task.id not in sibling_ids]
@@ -101,7 +102,7 @@ class TextListing:
             lines += map(self._format_planned_task, planned)
         return "\n".join(map(sanitize_line_for_stdout, lines)) + "\n\n"
 
-    def format_agent(self, agent: AgentView) -> list[str]:
+    def _format_agent(self, agent: AgentView) -> list[str]:
         label = self._build_label(agent)
         if self._is_for_model:
             return [self._format_for_model(agent, label)]
@@ -116,7 +117,7 @@ class TextListing:
             lines.append(f"    a message waits: {stall.reason}")
         return lines
 
-    def find_agent_of_task(self, stored: StoredTask) -> AgentView | None:
+    def _find_agent_of_task(self, stored: StoredTask) -> AgentView | None:
         if stored.row:
             return self._find_in_terminal(stored.row)
         return self._find_starting_agent(stored.task)

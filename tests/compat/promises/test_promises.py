@@ -63,7 +63,7 @@ def format_record(record):
 
 def test_commands_keep_their_flags(machine):
     """The parser reads its options from the help, so this is what each command accepts."""
-    helps = {verb: machine.run(verb, "--help") for verb in dispatch.VERBS}
+    helps = {verb: machine.run(verb, "--help") for verb in dispatch.SUBCOMMANDS}
     helps["sot-tui"] = machine.run("--help")
     helps["sotd"] = subprocess.check_output(["sotd", "--help"], text=True)
     observed = {}

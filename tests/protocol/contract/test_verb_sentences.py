@@ -470,17 +470,12 @@ def test_help_lists_every_verb_and_nothing_else(run: Verbs) -> None:
     """The door's help names each verb that it opens, and nothing else."""
     code, out, _ = run("--help")
     assert code == 0
-    folder = Path(dispatch.__file__).with_name("verbs")
-    files = (path.relative_to(folder).with_suffix("").parts for path in folder.rglob("[a-z]*.py"))
-    supporting = {"remote_spawn", "on_machine", "survey", "remote_agents", "listings", "pull_request", "asking"}
-    supporting |= {"copy_links"}
-    supporting |= {"landing_notice", "merge_fleet", "merge_selection", "server_merge", "sent_projects"}
-    supporting |= {"combined_request", "merge_plan_text", "merge_undo", "merge_usage", "decisions", "proposing"}
-    supporting |= {"arrived_work", "confirming"}
-    verbs = (parts for parts in files if parts[0] != "shared" and parts[-1] not in supporting)
-    modules = {".".join(("sot_tui.cli.commands", *parts)) for parts in verbs}
-    assert modules == set(map(dispatch.subcommand_module_name, set(dispatch.VERBS) - set(dispatch.EXTERNAL_MODULES)))
-    for verb in dispatch.VERBS:
+    package = Path(dispatch.__file__).parent.parent
+    files = (path for path in (package / "cli/commands").rglob("*.py") if "\nUSAGE = " in path.read_text())
+    modules = {".".join(path.relative_to(package).with_suffix("").parts) for path in files}
+    assert modules
+    assert modules <= {command.module for command in dispatch.SUBCOMMANDS.values()}
+    for verb in dispatch.SUBCOMMANDS:
         assert f"\n  {verb}" in out
 
 

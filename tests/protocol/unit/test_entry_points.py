@@ -79,7 +79,7 @@ def test_daemon_is_not_replaced_if_it_is_current_or_a_hook_or_agent_calls(
 ):
     write(paths.daemon_lock_path(os.environ), "5\n/comm\ndaemon\n0.0.0\n")
     monkeypatch.setenv("SOT_WORKSPACE_ID", row)
-    monkeypatch.setattr(f"{dispatch.subcommand_module_name(verb)}.main", lambda _: 0)
+    monkeypatch.setattr(dispatch.SUBCOMMANDS[verb].load(), "main", lambda _: 0)
     monkeypatch.setattr(daemon_lock, "is_daemon_lock_held_by_process", lambda *_: is_outdated)
     monkeypatch.setattr(restart, "upgrade_daemon", upgrade := mock.Mock(return_value=None))
     assert dispatch.main([verb]) == 0
@@ -91,7 +91,7 @@ def test_command_run_by_a_shared_server_does_not_act_as_the_servers_terminal(mon
     server = ["codex", "app-server", catalog.BUILT_IN["codex"].server_arguments.shared]
     monkeypatch.setattr(processes, "iter_ancestors", lambda _: iter([5]))
     monkeypatch.setattr(processes, "read_arguments_or_process_name", lambda _: server)
-    monkeypatch.setattr(f"{dispatch.subcommand_module_name('poll')}.main", lambda _: seen.update(os.environ) or 0)
+    monkeypatch.setattr(dispatch.SUBCOMMANDS["poll"].load(), "main", lambda _: seen.update(os.environ) or 0)
     with mock.patch.dict(os.environ, CODEX_THREAD_ID="thread", SOT_WORKSPACE_ID="api"):
         assert dispatch.main(["poll"]) == 0
     assert "SOT_WORKSPACE_ID" not in set(seen)
@@ -155,7 +155,7 @@ def test_command_is_refused_on_windows(monkeypatch, capfd):
 
 def test_traceback_is_saved_if_the_dashboard_crashes_at_startup(monkeypatch, private_folder):
     monkeypatch.setenv("TEXTUAL_DRIVER", "any")
-    monkeypatch.setattr(libraries, "describe_library_conflict", lambda **_: "")
+    monkeypatch.setattr("sot_tui.cli.dashboard.describe_library_conflict", lambda **_: "")
     monkeypatch.setattr("sot_tui.screens.launch.main", mock.Mock(side_effect=KeyError("bug")))
     with mock.patch.object(signal, "signal"), mock.patch.object(gc, "disable"):
         assert dispatch.main([]) == 1

@@ -11,7 +11,7 @@ import pytest
 from sot_tui.base import program
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError, UnreadableError
-from sot_tui.cli.dispatch import VERBS
+from sot_tui.cli.dispatch import SUBCOMMANDS
 from sot_tui.comm.home import CommHome
 from sot_tui.hooks.subagent import SESSION_VERBS
 from sot_tui.setup import other_sotd, scripts, services
@@ -58,9 +58,9 @@ def another_install(home: CommHome, *names: str) -> None:
 
 
 def test_each_script_maps_to_an_existing_verb() -> None:
-    assert set(SCRIPTS.values()) <= set(VERBS)
+    assert set(SCRIPTS.values()) <= set(SUBCOMMANDS)
     assert all(verb.startswith(SESSION_VERBS) for verb in SCRIPTS.values())
-    assert set(STEWARD_VERBS) <= set(VERBS)
+    assert set(STEWARD_VERBS) <= set(SUBCOMMANDS)
 
 
 @pytest.mark.parametrize("umask", [0o022, 0o000, 0o077])

@@ -33,6 +33,8 @@ MAIN_MODULES = (
     "sot_tui.engine.servers.copy_check_worker",
     "sot_tui.engine.servers.worker",
 )
+HEAVY_COMMANDS = frozenset({"screen", "record", "show", "web", "completion", "man"})
+"""No hook runs these, so they may import what the others must not."""
 MAX_REQUEST_BYTES = 100_000
 _LATE_LIBRARIES = ("watchfiles",)
 _PR_SET_NAME = 15
@@ -78,8 +80,8 @@ def _import_commands_and_daemon():
         preload.import_reachable_modules(module)
     from sot_tui.cli import dispatch
 
-    for verb in dispatch.VERBS.keys() - dispatch.EXTERNAL_MODULES.keys():
-        importlib.import_module(dispatch.subcommand_module_name(verb))
+    for verb in dispatch.SUBCOMMANDS.keys() - HEAVY_COMMANDS:
+        dispatch.SUBCOMMANDS[verb].load()
     preload.import_reachable_modules("sot_tui.cli.startup")
     importlib.import_module("tests.support.forking.process")
 

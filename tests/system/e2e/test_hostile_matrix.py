@@ -35,7 +35,7 @@ WORDS: dict[str, list[str]] = {
     **{verb: ["@beta-box"] for verb in ("show", "accept", "reject")},
 }
 """What a verb is given that needs words."""
-VERBS = [verb for verb in dispatch.VERBS if verb not in {"notifyd", "web"}]
+VERBS = [verb for verb in dispatch.SUBCOMMANDS if verb not in {"notifyd", "web"}]
 """Every verb that ends by itself; the two that serve until they are told to stop have tests of their own."""
 CODES = {0, 1, 2, 3, 75}
 """The table of exit codes; the reader of no stream here goes away in the middle, which would be 141."""

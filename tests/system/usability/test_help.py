@@ -22,4 +22,5 @@ def test_help_fits_one_screen_and_points_to_the_rest():
 
 
 def test_help_all_lists_each_command_once():
-    assert sorted(re.findall(r"(?m)^  ([a-z][a-z-]*)  ", help_in_terminal("--help-all"))) == sorted(dispatch.VERBS)
+    listed = re.findall(r"(?m)^  ([a-z][a-z-]*)  ", help_in_terminal("--help-all"))
+    assert sorted(listed) == sorted(dispatch.SUBCOMMANDS)

@@ -2,7 +2,6 @@
 
 import json
 import subprocess
-from importlib import import_module
 from pathlib import Path
 
 import pytest
@@ -55,7 +54,7 @@ def test_help_option_inside_a_status_or_prompt_is_part_of_the_text(box):
 
 @pytest.mark.parametrize("verb", ["ask", "answer", "find"])
 def test_text_may_start_with_a_dash_even_if_options_may_follow_it(verb):
-    usage = import_module(dispatch.subcommand_module_name(verb)).USAGE
+    usage = dispatch.SUBCOMMANDS[verb].load().USAGE
     words = ["- first item", "-1", "-x is wrong", "->"]
     assert options.parse_args(words, usage) == ([], words, "")
     assert "put -- before text" in options.parse_args(["--force"], usage).error
@@ -67,9 +66,9 @@ def test_next_option_is_not_taken_for_a_missing_value():
     assert options.parse_args_with_option_table(["--message", "--into=dev"], known).error == "--message needs a value"
 
 
-@pytest.mark.parametrize("verb", dispatch.VERBS)
+@pytest.mark.parametrize("verb", dispatch.SUBCOMMANDS)
 def test_help_is_still_found_after_each_option_in_a_verbs_usage(verb, capfd):
-    usage = import_module(dispatch.subcommand_module_name(verb)).USAGE
+    usage = dispatch.SUBCOMMANDS[verb].load().USAGE
     for option, valued in options.parse_options_from_usage(usage).items():
         assert dispatch.main([verb, f"{option}=x" if valued else option, "--help"]) == 0
         assert capfd.readouterr().out == usage

@@ -4,7 +4,6 @@ import json
 import os
 import re
 import subprocess
-from importlib import import_module
 
 import pexpect
 import pytest
@@ -70,8 +69,8 @@ def test_fish_offers_the_same_completions(tmp_path):
 
 
 def test_options_shown_in_a_help_text_are_completed():
-    for verb in dispatch.VERBS:
-        text = import_module(dispatch.subcommand_module_name(verb)).USAGE
+    for verb in dispatch.SUBCOMMANDS:
+        text = dispatch.SUBCOMMANDS[verb].load().USAGE
         assert usage.load_subcommand_help(verb) == text
         own = re.sub(r" -- --\S+", "", text)  # what follows -- is the agent's
         shown = " ".join(re.findall(rf"(?m)^  (?:sot-tui {verb} |(?=--))(\S+(?: \S+)*)", own))
@@ -107,4 +106,5 @@ def test_man_page_has_every_help_text_and_formats_without_a_warning():
     ran = subprocess.run(command, input=man.render_man_page(), capture_output=True, encoding="utf-8", check=True)
     assert ran.stderr == ""
     page = "".join(ran.stdout.split())
-    assert [verb for verb in dispatch.VERBS if "".join(usage.load_subcommand_help(verb).split()) not in page] == []
+    for verb in dispatch.SUBCOMMANDS:
+        assert "".join(usage.load_subcommand_help(verb).split()) in page

@@ -36,7 +36,7 @@ def main(argv: list[str]) -> int:
 
     Exit codes: 0 (even with no results), 1 (the search index could not be written), 2 (usage).
     """
-    gc.enable()  # this runs longer than other verbs
+    gc.enable()  # this runs longer than other commands
     gc.set_threshold(100_000)
     args = options.parse_args(argv, USAGE)
     archive = TranscriptArchive(get_current_comm_home(), os.environ)

@@ -22,7 +22,7 @@ lazy from sot_tui.fleet.values.fleet import Fleet
 class DecisionCommand(Record):
     """One of the two commands."""
 
-    verb: str
+    command: str
     usage: str
     phase: Phase
     """The phase that it leads to."""
@@ -35,12 +35,12 @@ class DecisionCommand(Record):
         """Decide about each named task. Exit codes: 0, 1 (one or more were refused), 2 (usage)."""
         args = options.parse_args(argv, self.usage)
         if args.error or not args.positionals:
-            return report_usage_error(self.usage, f"sot-tui {self.verb}: {args.error or 'name a task'}")
+            return report_usage_error(self.usage, f"sot-tui {self.command}: {args.error or 'name a task'}")
         home = get_current_comm_home()
         reason = explain_why_caller_is_not_user(home)
         if reason:
-            return report_failure(f"sot-tui {self.verb}: only a person may do this, and not this process: {reason}")
-        code = agent_lookup.run_on_agents_machine(home, [self.verb, *argv], args.positionals)
+            return report_failure(f"sot-tui {self.command}: only a person may do this, and not this process: {reason}")
+        code = agent_lookup.run_on_agents_machine(home, [self.command, *argv], args.positionals)
         if code is not None:
             return code
         start_service_for_person(home)
@@ -57,7 +57,7 @@ class DecisionCommand(Record):
                 print_result(sanitize_line(act(engine, fleet, line)))
                 has_acted = True
             except RefusedError as refused:
-                code = report_failure(f"sot-tui {self.verb}: {sanitize_line(refused.message)}")
+                code = report_failure(f"sot-tui {self.command}: {sanitize_line(refused.message)}")
         if self.next_step and has_acted and not args.has_option("--undo"):
             print_stderr(self.next_step)
         return code
@@ -66,7 +66,7 @@ class DecisionCommand(Record):
         # An accepted task may be in another phase, as when it has a conflict.
         decision = line.agent.decision
         is_rejected = decision is not None and bool(decision.rejected_version)
-        if decision is None or is_rejected != (self.verb == "reject"):
+        if decision is None or is_rejected != (self.command == "reject"):
             raise RefusedError(f"{line.name} is not {self.phase.label}")
         send_decision(engine, "reopen_task", line)
         return f"{line.name} is no longer {self.phase.label}"

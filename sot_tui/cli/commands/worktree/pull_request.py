@@ -151,8 +151,8 @@ def _report_nothing_to_push(plan: plans.PullRequestPlan, agent: AgentBeingMerged
         print_result(sanitize_line(f"  {label:<10} {text}"))
     if plan.fix_prompt and args.has_option("--ask-agent"):
         return _report_failure(plan.blocker, plan.fix_prompt, agent, args)
-    verb = "marks it as ready for review" if plan.step is PullRequestStep.MARK_READY else "merges it"
-    print_result(sanitize_line(f"The pull request is up to date. {plan.blocker or f'--on-github {verb}'}"))
+    effect = "marks it as ready for review" if plan.step is PullRequestStep.MARK_READY else "merges it"
+    print_result(sanitize_line(f"The pull request is up to date. {plan.blocker or f'--on-github {effect}'}"))
     return ExitCode.OK
 
 

@@ -7,7 +7,7 @@ import pytest
 
 import sot_tui
 from sot_tui.base.errors import UnreadableError
-from sot_tui.cli.dispatch import VERBS, subcommand_module_name
+from sot_tui.cli.dispatch import SUBCOMMANDS
 from sot_tui.comm.facts import StatusSubcommand
 from sot_tui.comm.home import CommHome
 from sot_tui.comm.report_line import find_report
@@ -28,8 +28,8 @@ def test_skill_explains_how_to_send_poll_declare_and_join() -> None:
 
 @pytest.mark.parametrize(("verb", "words"), COMMANDS)
 def test_every_command_and_option_that_the_skill_names_exists(verb: str, words: str) -> None:
-    assert verb in VERBS
-    usage = __import__(subcommand_module_name(verb), fromlist=["USAGE"]).USAGE
+    assert verb in SUBCOMMANDS
+    usage = SUBCOMMANDS[verb].load().USAGE
     assert all(option in usage for option in re.findall(r"--[a-z]+", words))
     if verb == "status":
         assert words.split(maxsplit=1)[0] in {one.value for one in StatusSubcommand}

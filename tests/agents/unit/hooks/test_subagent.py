@@ -78,11 +78,12 @@ def test_only_the_main_agent_may_call_our_tools(fields, is_denied):
 
 def test_every_verb_is_classified_as_allowed_or_denied_for_subagents() -> None:
     """A verb that is named nowhere here would be open to subagents by forgetting."""
-    of_a_person = {"explain", "doctor", "info", "hook", "hooks", "install", "service", *dispatch.EXTERNAL_MODULES}
+    of_a_person = {"explain", "doctor", "info", "hook", "hooks", "install", "service"}
+    of_a_person |= {"screen", "record", "show", "web", "completion", "man"}
     of_a_person |= {"notify", "notifyd", "session-metadata", "needs", "away", "find", "finished", "changes"}
     of_a_person |= {"setup", "prompt", "prompt-channel", "machine", "accept", "reject"}
-    named = {verb for verb in dispatch.VERBS if verb.startswith(subagent.SESSION_VERBS)}
-    assert set(dispatch.VERBS) - of_a_person <= named | of_a_person
+    named = {verb for verb in dispatch.SUBCOMMANDS if verb.startswith(subagent.SESSION_VERBS)}
+    assert set(dispatch.SUBCOMMANDS) - of_a_person <= named | of_a_person
     assert not named & of_a_person
 
 
