@@ -20,5 +20,11 @@ def append_with_rotation(disk: Disk, path: str, data: bytes, limit: int = FILE_B
         if not is_full:
             disk.write(descriptor, data)
             return
-    disk.rename(path, f"{path}.1")
+        is_our_turn = True
+        with suppress(OSError):  # a mount without locks
+            is_our_turn = disk.try_lock(descriptor)
+        # If another writer has rotated the log already, the path names a new file, or none yet.
+        with suppress(FileNotFoundError):
+            if is_our_turn and os.path.samestat(disk.fstat(descriptor), disk.stat_following_links(path)):
+                disk.rename(path, f"{path}.1")
     disk.append(path, data, flags)

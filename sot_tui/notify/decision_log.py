@@ -5,10 +5,9 @@ texts are left out (NFA-09). The text of the push is logged; the user's own text
 cannot be written.
 """
 
-import os
 import time
 
-from sot_tui.base import paths
+from sot_tui.base import log_file
 from sot_tui.base.jsonline import encode_compact
 from sot_tui.base.records import Record
 lazy from sot_tui.comm.home import CommHome
@@ -19,7 +18,7 @@ lazy from sot_tui.notify.event import NotifyEvent
 FILE_NAME = "notify-decisions.jsonl"
 """The log's file name in the state folder."""
 ROTATE_BYTES = 5 * 1024 * 1024
-"""A larger log is rotated. One old log is kept."""
+"""The size at which the log is rotated. One old log is kept."""
 
 NOT_SENT = " (send failed)"
 """The suffix of the reason when the server did not accept the push."""
@@ -87,11 +86,8 @@ class DecisionLogEntry(Record):
 def append_decision_log_entry(home: CommHome, state_dir: str, event: NotifyEvent, entry: DecisionLogEntry) -> bool:
     """Append an entry to the log of push decisions. Return whether that succeeded."""
     line = _encode_entry(home, event, entry)
-    path = f"{state_dir}/{FILE_NAME}"
     try:
-        paths.make_folder(home.disk, state_dir)
-        _rotate_log_if_large(home, path)
-        home.disk.append(path, line)
+        log_file.append_with_rotation(home.disk, f"{state_dir}/{FILE_NAME}", line, ROTATE_BYTES)
     except OSError:
         return False
     return True
@@ -127,19 +123,6 @@ def _encode_entry(home: CommHome, event: NotifyEvent, entry: DecisionLogEntry) -
     if entry.dry_run:
         record[DRY_RUN] = True
     return encode_compact(record).encode("utf-8") + b"\n"
-
-
-def _rotate_log_if_large(home: CommHome, path: str) -> None:
-    """Rotate the log file if it is too large. Only one process rotates it; the others keep writing."""
-    try:
-        if home.disk.stat(path).st_size <= ROTATE_BYTES:
-            return
-    except FileNotFoundError:
-        return
-    with home.disk.opened(path, os.O_RDONLY) as descriptor:
-        # Another writer may have rotated it already, in which case the path names a new file.
-        if home.disk.try_lock(descriptor) and os.path.samestat(home.disk.fstat(descriptor), home.disk.stat(path)):
-            home.disk.rename(path, f"{path}.1")
 
 
 def _format_timestamp(seconds: float) -> str:

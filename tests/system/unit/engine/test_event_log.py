@@ -1,11 +1,13 @@
 """The event log: which events are worth a line, in which words; bounded in memory and on the disk."""
 
+import errno
 import os
 from pathlib import Path
 
 import pytest
 
 from sot_tui.base import log_file, paths
+from sot_tui.base.disk import Disk
 from sot_tui.base.errors import UnreadableError
 from sot_tui.comm.home import CommHome
 from sot_tui.engine import event_log
@@ -216,3 +218,15 @@ def test_failed_step_of_writing_the_file_is_reported(home: CommHome, step: str) 
         event_log.append_to_event_log(
             home.replace(disk=Failing()), os.environ, [line("x" * 1990)] * (log_file.FILE_BYTES // 2100)
         )
+
+
+def test_log_is_rotated_on_a_mount_without_locks(tmp_path) -> None:
+    class WithoutLocks(Disk):
+        def lock(self, *_: int) -> None:
+            raise OSError(errno.ENOLCK, "No locks available")
+
+    log = tmp_path / "events.log"
+    log.write_text("old\n")
+    log_file.append_with_rotation(WithoutLocks(), str(log), b"new\n", limit=5)
+    assert log.read_text() == "new\n"
+    assert (tmp_path / "events.log.1").read_text() == "old\n"
