@@ -5,10 +5,10 @@ machine that reads it (LIV-08). Waits use the monotonic clock. Nothing in this m
 """
 
 import time
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from functools import lru_cache
 from typing import NewType, Protocol
-lazy import calendar
+lazy from datetime import datetime
 
 from sot_tui.base.errors import UsageError
 
@@ -47,6 +47,14 @@ class SystemClock:
 
     def sleep(self, seconds: float) -> None:
         time.sleep(seconds)
+
+
+def wait_until[T](clock: Clock, probe: Callable[[], T], secs: float, pause_secs: float = 0.05) -> T:
+    """Call `probe` until its result is true or `secs` have passed, and return its last result."""
+    deadline = clock.monotonic() + secs
+    while not (result := probe()) and clock.monotonic() < deadline:
+        clock.sleep(pause_secs)
+    return result
 
 
 def is_within(now: float, moment: float | None, secs: float) -> bool:
@@ -98,20 +106,14 @@ def _format_timestamp_cached(seconds: int) -> Timestamp:
 def _parse_timestamp_cached(text: str) -> float | None:
     if not has_timestamp_format(text):
         return None
-    midnight = _date_to_epoch_seconds(text[:10])
-    hour = int(text[11:13])
-    minute = int(text[14:16])
     second = int(text[17:19])
-    if midnight is None or not (hour < 24 and minute < 60 and second < 61):  # 60 is a leap second
+    # Python accepts the hour 24 and refuses a leap second. The protocol does the opposite.
+    if text[11:13] == "24" or second > 60:
         return None
-    return float(midnight + hour * 3600 + minute * 60 + second)
-
-
-@lru_cache(maxsize=64)
-def _date_to_epoch_seconds(date: str) -> int | None:
-    """Return the start of a UTC date in epoch seconds; None for an invalid date such as month 99."""
-    year, month, day = map(int, date.split("-"))
-    return calendar.timegm((year, month, day, 0, 0, 0)) if year and 1 <= month <= 12 and 1 <= day <= 31 else None
+    try:
+        return datetime.fromisoformat(f"{text[:16]}Z").timestamp() + second
+    except ValueError:
+        return None
 
 
 def format_age(seconds: float) -> str:

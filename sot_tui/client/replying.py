@@ -5,12 +5,12 @@ the question open. The next attempt then finds the reply already in the asker's 
 answered without sending again.
 """
 
-import fcntl
 import os
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
 
 from sot_tui.base import paths
+from sot_tui.base.clock import wait_until
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.records import Record
 from sot_tui.client import routes
@@ -101,17 +101,11 @@ def _record_reply(home: CommHome, reply_log: int, kind: str, question: AgentToAg
 @contextmanager
 def _lock_question_state_file(home: CommHome, handle: str) -> Iterator[int]:
     path = questions.reply_log_path(home, handle)
-    deadline = home.clock.monotonic() + LOCK_SECS
     reply_log = None
     try:
         paths.make_folder(home.disk, home.state_folder)
         reply_log = home.disk.open(path, os.O_RDWR | os.O_CREAT | os.O_APPEND)
-        while home.clock.monotonic() < deadline:
-            with suppress(BlockingIOError):
-                home.disk.lock(reply_log, fcntl.LOCK_EX | fcntl.LOCK_NB)
-                break
-            home.clock.sleep(0.02)
-        else:
+        if not wait_until(home.clock, lambda: home.disk.try_lock(reply_log), LOCK_SECS, 0.02):
             raise RefusedError(f"another answer of @{handle} is still being sent; try again")
         yield reply_log
     except OSError as error:

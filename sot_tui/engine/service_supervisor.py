@@ -90,6 +90,17 @@ async def wait_for_event(event: asyncio.Event, seconds: float | None) -> bool:
         return False
 
 
+async def poll_until(clock: Clock, probe: Callable[[], bool | Awaitable[bool]], secs: float, pause_secs: float) -> bool:
+    """Like `wait_until`, but without blocking the event loop."""
+    deadline = clock.monotonic() + secs
+    while True:
+        result = probe()
+        is_done = await result if isinstance(result, Awaitable) else result
+        if is_done or clock.monotonic() >= deadline:
+            return is_done
+        await asyncio.sleep(pause_secs)
+
+
 def align_delay_with_other_pollers(seconds: float, now: float) -> float:
     """Shorten a delay so that it ends on a multiple of `SHARED_TICK_SECS`, when other polling services wake up too.
 

@@ -15,14 +15,13 @@ from contextlib import contextmanager, suppress
 from typing import Any
 
 from sot_tui.base import jsonline, paths
-from sot_tui.base.clock import Clock, format_timestamp
+from sot_tui.base.clock import Clock, format_timestamp, wait_until
 from sot_tui.base.errors import RefusedError, describe_error
 from sot_tui.base.records import Record
 from sot_tui.migrations.files import BackedUpFiles, write_durably
 lazy from sot_tui.base.disk import Disk
 
 LOCK_WAIT_SECS = 60.0
-_POLL_SECS = 0.05
 _MAX_FORMAT_FILE_BYTES = 1 << 16
 
 
@@ -88,11 +87,8 @@ class StoredData(Record):
         try:
             paths.make_folder(self.disk, os.path.dirname(self.lock_file))
             with self.disk.opened(self.lock_file, os.O_RDWR | os.O_CREAT) as lock:
-                deadline = self.clock.monotonic() + LOCK_WAIT_SECS
-                while not _try_lock(self.disk, lock):
-                    if self.clock.monotonic() >= deadline:
-                        raise MigrationError(f"another sot-tui is still converting {self.name}; try again later")
-                    self.clock.sleep(_POLL_SECS)
+                if not wait_until(self.clock, lambda: _try_lock(self.disk, lock), LOCK_WAIT_SECS):
+                    raise MigrationError(f"another sot-tui is still converting {self.name}; try again later")
                 yield
         except OSError as error:
             raise MigrationError(

@@ -16,6 +16,7 @@ from contextlib import contextmanager, suppress
 from msgspec.structs import asdict
 
 from sot_tui.base import config, jsonline, paths
+from sot_tui.base.clock import wait_until
 from sot_tui.base.config import Config
 from sot_tui.base.plurals import pluralize
 from sot_tui.base.records import Record
@@ -40,8 +41,6 @@ WAIT_SECS = 2.0
 """How long to wait for the queue's lock while another process sends the digest."""
 RELEASE_SECS = 15.0
 """How often the notify server checks whether quiet hours are over."""
-
-_WAIT_POLL_SECS = 0.05
 
 
 class QuietHours(Record):
@@ -182,14 +181,8 @@ class HeldPushQueue:
     def _try_lock(self, wait_secs: float) -> Iterator[bool]:
         """Lock the queue for the block. Yields False if the lock is not acquired within `wait_secs`."""
         disk = self._home.disk
-        clock = self._home.clock
         with disk.opened(f"{self.path}.lock", os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW) as descriptor:
-            deadline = clock.monotonic() + wait_secs
-            is_locked = disk.try_lock(descriptor)
-            while not is_locked and clock.monotonic() < deadline:
-                clock.sleep(_WAIT_POLL_SECS)
-                is_locked = disk.try_lock(descriptor)
-            yield is_locked
+            yield wait_until(self._home.clock, lambda: disk.try_lock(descriptor), wait_secs)
 
     def _append_line_to_queue_file(self, line: bytes) -> bool:
         disk = self._home.disk

@@ -13,6 +13,7 @@ from typing import Any
 from sot_tui.agents import catalog
 from sot_tui.agents.doors.own_server import build_private_server_argv_prefix
 from sot_tui.base import paths
+from sot_tui.base.clock import wait_until
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.program import executable_path, find_on_path
 from sot_tui.client.local_engine import LocalEngineClient
@@ -132,9 +133,6 @@ class LiveAgentTest:
         return agent if agent["state"] in {"idle", "done"} and (agent["age_s"] or 0) >= 2 else None
 
     def _poll_until(self, probe: Callable[[], Any], failure: str) -> Any:
-        deadline = self._home.clock.monotonic() + STEP_SECS
-        while not (result := probe()):
-            if self._home.clock.monotonic() > deadline:
-                raise RefusedError(f"{failure} within {STEP_SECS:g} s")
-            self._home.clock.sleep(1.0)
+        if not (result := wait_until(self._home.clock, probe, STEP_SECS, 1.0)):
+            raise RefusedError(f"{failure} within {STEP_SECS:g} s")
         return result

@@ -3,6 +3,7 @@
 from collections.abc import Mapping
 
 from sot_tui.agents import abilities, catalog, custom_agents
+from sot_tui.base.clock import wait_until
 from sot_tui.base.errors import SotError
 from sot_tui.client import routes
 from sot_tui.comm import registry
@@ -54,10 +55,9 @@ def send_task_as_mail(
             f"only the user can give a prompt ({non_user_reason}), and this process has no address to send mail from "
             "(run `sot-tui join`)"
         )
-    clock = daemon.home.clock
-    deadline = clock.monotonic() + timeout
-    while _is_preregistered_but_not_started(daemon.home, handle) and clock.monotonic() < deadline:
-        clock.sleep(_POLL_SECS)
+    wait_until(
+        daemon.home.clock, lambda: not _is_preregistered_but_not_started(daemon.home, handle), timeout, _POLL_SECS
+    )
     outcome = routes.send_message(daemon.home, context.name, context.project.repo, handle, task)
     if isinstance(outcome, routes.SendFailure):
         raise SotError(outcome.message)

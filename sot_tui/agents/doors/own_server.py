@@ -21,6 +21,7 @@ from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.doors import server_companion
 from sot_tui.agents.talk import trusted_program
 from sot_tui.base import processes
+from sot_tui.base.clock import SystemClock, wait_until
 
 START_SECS = 30.0
 """How long the server may rest without listening. Time in which the machine holds it up does not count."""
@@ -44,9 +45,8 @@ def build_private_server_argv_prefix(agent: str, path: str) -> tuple[str, ...]:
 def main(agent: str, path: str, program: str, *arguments: str) -> None:
     """Start the server, then replace this process with the agent's client. Never returns."""
     table = catalog.BUILT_IN[agent]
-    deadline = time.monotonic() + SHUTDOWN_SECS
-    while _is_socket_listening(path) and time.monotonic() < deadline:  # the server of the row's previous run
-        time.sleep(_POLL_SECS)
+    # The server of the row's previous run may still listen.
+    wait_until(SystemClock(), lambda: not _is_socket_listening(path), SHUTDOWN_SECS)
     read_end, write_end = os.pipe()
     server = [program, *(arg.format(socket=path) for arg in table.server), *codex.SERVER.extract_settings(arguments)]
     argv = ["/bin/sh", "-c", _WATCHDOG_SCRIPT, "sh", *server]

@@ -17,6 +17,7 @@ from sot_tui.base import paths, program
 from sot_tui.base.plurals import pluralize
 from sot_tui.client import daemon_lock, endpoints
 from sot_tui.engine.daemon import restart
+from sot_tui.engine.service_supervisor import poll_until
 from sot_tui.engine.terminals.environment import environment_origin
 from sot_tui.engine.terminals.row import TerminalPhase
 from sot_tui.fleet.merges import count_pending_merges
@@ -179,12 +180,11 @@ class DaemonHandover:
 
     async def wait_for_other_engine(self) -> bool:
         """Return whether another process takes the lock in time. Call this after releasing it."""
-        deadline = self._home.clock.monotonic() + TAKE_OVER_SECS
-        while not (await self._blocking(daemon_lock.find_current_lock_holder, self._home, self._environ)).pid:
-            if self._home.clock.monotonic() >= deadline:
-                return False
-            await asyncio.sleep(POLL_SECS)
-        return True
+
+        def is_taken() -> bool:
+            return bool(daemon_lock.find_current_lock_holder(self._home, self._environ).pid)
+
+        return await poll_until(self._home.clock, lambda: self._blocking(is_taken), TAKE_OVER_SECS, POLL_SECS)
 
     def describe_unfinished_exit(self) -> str:
         """Return the exit message for a dashboard whose engine has not stopped in time."""

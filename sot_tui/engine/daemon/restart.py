@@ -9,10 +9,11 @@ import os
 import signal
 import subprocess
 import sys
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 
 from sot_tui.base import about, paths, peers, processes, runner
+from sot_tui.base.clock import wait_until
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.client import daemon_lock, endpoints, rpc, versions
 from sot_tui.client.daemon_lock import DaemonLockHolder
@@ -28,7 +29,6 @@ EXIT_TIMEOUT_SECS = 15.0
 """How long a daemon gets to exit; it drains for ten seconds at most."""
 _START_SECS = 60.0
 _QUERY_SECS = 2.0
-_POLL_SECS = 0.05
 _RECONNECT_SECS = 1.5
 """Hooks and prompt channels look for a new engine at least once a second."""
 _REQUESTS_SECS = 8.0
@@ -65,8 +65,8 @@ def start_daemon_if_absent(home: CommHome, environ: Mapping[str, str]) -> None:
         return
     if reason := user_check.explain_why_caller_is_not_user(home, environ, os.getpid()):
         raise RefusedError(f"no background service is running, and this process may not start one: {reason}")
-    if daemon_lock.find_current_lock_holder(home, environ).pid and _wait_until(
-        home, lambda: _get_socket_listener_pid(home, environ) is not None, _QUERY_SECS
+    if daemon_lock.find_current_lock_holder(home, environ).pid and wait_until(
+        home.clock, lambda: _get_socket_listener_pid(home, environ) is not None, _QUERY_SECS
     ):
         return  # one was starting
     login = environment_origin.resolve_agent_environment(home, environ, 0)
@@ -85,7 +85,7 @@ def stop_daemon(home: CommHome, environ: Mapping[str, str]) -> str:
         has_holder = bool(daemon_lock.find_current_lock_holder(home, environ).pid)
         return has_holder and _get_socket_listener_pid(home, environ) is None
 
-    if not _wait_until(home, lambda: not is_starting(), EXIT_TIMEOUT_SECS):
+    if not wait_until(home.clock, lambda: not is_starting(), EXIT_TIMEOUT_SECS):
         raise RefusedError(
             f"the background service does not answer; nothing was stopped. See {paths.daemon_log_path(environ)}"
         )
@@ -104,8 +104,8 @@ def stop_daemon(home: CommHome, environ: Mapping[str, str]) -> str:
         )
     rows = scan.fetch_terminals_from_daemon(home, environ, names.get_configured_host_name(environ, home.procs))
     os.kill(pid, signal.SIGTERM)
-    if not _wait_until(
-        home, lambda: daemon_lock.find_current_lock_holder(home, environ).pid != held.pid, EXIT_TIMEOUT_SECS
+    if not wait_until(
+        home.clock, lambda: daemon_lock.find_current_lock_holder(home, environ).pid != held.pid, EXIT_TIMEOUT_SECS
     ):
         raise RefusedError(
             f"the background service has not exited within {EXIT_TIMEOUT_SECS:g} s; to force it: kill -KILL {pid}"
@@ -212,7 +212,7 @@ def _replace_daemon(home: CommHome, environ: Mapping[str, str], old: DaemonLockH
     new = _wait_for_new_engine(home, environ, old, daemon)
     # The user's command may concern a pending request, and those reappear only once their hooks have reconnected.
     home.clock.sleep(_RECONNECT_SECS)
-    _wait_until(home, lambda: _count_unanswered_agent_requests(home, environ) >= requests, _REQUESTS_SECS)
+    wait_until(home.clock, lambda: _count_unanswered_agent_requests(home, environ) >= requests, _REQUESTS_SECS)
     return new
 
 
@@ -242,7 +242,7 @@ def _wait_for_new_engine(
         pid = daemon_lock.find_current_lock_holder(home, environ).pid
         return pid != old.pid and pid == str(_get_socket_listener_pid(home, environ))
 
-    _wait_until(home, lambda: is_new_engine_listening() or bool(daemon and daemon.poll() is not None), _START_SECS)
+    wait_until(home.clock, lambda: is_new_engine_listening() or bool(daemon and daemon.poll() is not None), _START_SECS)
     new = daemon_lock.find_current_lock_holder(home, environ)
     if daemon and new.pid == str(daemon.pid):
         daemon.returncode = 0  # it outlives this process, so nobody waits for it
@@ -313,19 +313,10 @@ def _hold_upgrade_lock(home: CommHome, environ: Mapping[str, str]) -> Iterator[N
         return False
 
     with open(os.open(path, os.O_RDWR | os.O_CREAT, 0o600), "rb") as marker:
-        if not _wait_until(home, try_lock, _START_SECS):
+        if not wait_until(home.clock, try_lock, _START_SECS):
             raise RefusedError("another command is still upgrading it")
         try:
             yield
         finally:
             with suppress(FileNotFoundError):
                 os.unlink(path)
-
-
-def _wait_until(home: CommHome, condition: Callable[[], bool], seconds: float) -> bool:
-    deadline = home.clock.monotonic() + seconds
-    while not condition():
-        if home.clock.monotonic() >= deadline:
-            return False
-        home.clock.sleep(_POLL_SECS)
-    return True

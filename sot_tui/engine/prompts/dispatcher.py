@@ -28,7 +28,7 @@ from sot_tui.engine.prompts.plugin_route import ClaudePluginConnections
 from sot_tui.engine.prompts.queues import PromptQueueStore
 from sot_tui.engine.prompts.routes import PromptRouter
 from sot_tui.engine.prompts.worker import RETRY_SECS, TICK_SECS, PromptQueueWorker
-from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
+from sot_tui.engine.service_supervisor import cancel_and_wait, poll_until, wait_for_event
 from sot_tui.engine.sessions.session_watch import create_session_watcher
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet import labels
@@ -134,9 +134,7 @@ class PromptDispatcher:
         Without its plugin's connection, an agent could not confirm a prompt, and the next one would be typed instead.
         """
         self._stopping.set()
-        deadline = self._clock.monotonic() + FINISH_SECS
-        while self._is_any_worker_stepping() and self._clock.monotonic() < deadline:  # noqa: ASYNC110
-            await asyncio.sleep(SCAN_SECS)
+        await poll_until(self._clock, lambda: not self._is_any_worker_stepping(), FINISH_SECS, SCAN_SECS)
 
     def _is_any_worker_stepping(self) -> bool:
         return any(runner.is_stepping for runner in self._runners.values())

@@ -20,6 +20,7 @@ from typing import Any
 from sot_tui.agents import catalog
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.base import about, paths, program
+from sot_tui.base.clock import wait_until
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.client import endpoints
 from sot_tui.client.local_engine import LocalEngineClient
@@ -245,10 +246,9 @@ class SelfTest:
         return result["code"], result["output"]
 
     def _poll_until(self, probe: Callable[[], Any], timeout_error: str) -> Any:
-        while not (result := probe()):
-            if self._home.clock.monotonic() > self._deadline:
-                raise RefusedError(f"{timeout_error} within the self-test's {TIME_LIMIT_SECS:g} s")
-            self._home.clock.sleep(stand_in_agent.POLL_SECS)
+        clock = self._home.clock
+        if not (result := wait_until(clock, probe, self._deadline - clock.monotonic(), stand_in_agent.POLL_SECS)):
+            raise RefusedError(f"{timeout_error} within the self-test's {TIME_LIMIT_SECS:g} s")
         return result
 
     def _create_engine_client(self, timeout: float | None = None) -> LocalEngineClient:

@@ -62,7 +62,7 @@ def need(text, row="ws-test", door=KEYS):
     [
         (need("Run rm?"), 0, "stopped at: Run rm?"),
         (need("Run rm?", row="ws-other", door="hook"), 0, "asked for no permission"),
-        (need("Trust this folder?"), 12, "asked for no permission"),
+        (need("Trust this folder?"), 11, "asked for no permission"),
         (need("Run touch?", door="hook"), 1, "its session has ended"),
     ],
 )

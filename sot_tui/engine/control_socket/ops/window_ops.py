@@ -38,7 +38,7 @@ from sot_tui.engine.control_socket.ops.request import (
     OpRequest,
     build_error_reply,
 )
-from sot_tui.engine.service_supervisor import wait_for_event
+from sot_tui.engine.service_supervisor import poll_until, wait_for_event
 from sot_tui.fleet import as_json
 from sot_tui.fleet.needs import list_items_needing_user
 from sot_tui.fleet.reading import fleet_deltas
@@ -113,9 +113,7 @@ async def get_agent_requests_awaiting_user(context: OpContext, request: OpReques
 
 async def _wait_until_user_is_live(context: OpContext) -> None:
     context.client.keep_user_reachable()
-    deadline = context.home.clock.monotonic() + _JOIN_SECS
-    while not _is_user_live(context) and context.home.clock.monotonic() < deadline:  # noqa: ASYNC110  (once per engine)
-        await asyncio.sleep(_JOIN_POLL_SECS)
+    await poll_until(context.home.clock, lambda: _is_user_live(context), _JOIN_SECS, _JOIN_POLL_SECS)
 
 
 def _is_user_live(context: OpContext) -> bool:

@@ -19,6 +19,7 @@ from sot_tui.agents.installed import AgentUnavailable
 from sot_tui.base import paths
 from sot_tui.base.clock import format_age
 from sot_tui.base.errors import RefusedError, UnreadableError, describe_error
+from sot_tui.engine.service_supervisor import poll_until
 from sot_tui.engine.terminals import last_screen, last_session, launch
 from sot_tui.engine.terminals.capsule import capsule_start, orphans, run_folder
 from sot_tui.engine.terminals.capsule.capsule_client import CapsuleClient, CapsuleUnreachable, CapsuleVersionMismatch
@@ -451,8 +452,11 @@ class CapsuleManager:
             return "its run belongs to another implementation"
         deadline = self._home.clock.monotonic() + self.end_secs
         await self._ask_capsule_to_stop(managed, reason)
+        secs = deadline - self._home.clock.monotonic()
         try:
-            has_exited = await self._wait_for_capsule_exit(managed, deadline)
+            has_exited = await poll_until(
+                self._home.clock, lambda: self._check_for_capsule_exit(managed), secs, EXIT_POLL_SECS
+            )
         except OSError as error:
             return f"whether its terminal process runs is not known: {error.strerror}"
         if not has_exited:
@@ -478,14 +482,6 @@ class CapsuleManager:
             await managed.client.request_agent_stop(reason)
             async with asyncio.timeout(self.end_secs):
                 await managed.client.closed.wait()
-
-    async def _wait_for_capsule_exit(self, managed: ManagedTerminal, deadline: float) -> bool:
-        """Return whether the capsule has exited by `deadline`. It is checked at least once. Raises OSError."""
-        has_exited = await self._check_for_capsule_exit(managed)
-        while not has_exited and self._home.clock.monotonic() < deadline:
-            await asyncio.sleep(EXIT_POLL_SECS)
-            has_exited = await self._check_for_capsule_exit(managed)
-        return has_exited
 
     async def _stop_orphaned_agent(self, managed: ManagedTerminal, reason: str) -> str:
         """Stop an agent whose capsule is gone, and record its exit. Return an error message, or "" on success."""

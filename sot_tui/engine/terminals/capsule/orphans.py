@@ -10,6 +10,7 @@ import os
 import signal
 from contextlib import suppress
 
+from sot_tui.base.clock import wait_until
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.process_proof import UNREADABLE_FIELD, ProcessInfoProvider
 from sot_tui.engine.terminals.capsule import run_folder
@@ -44,9 +45,7 @@ def stop_orphaned_agent(disk: Disk, clock: Clock, procs: ProcessInfoProvider, ro
         with suppress(ProcessLookupError, PermissionError):
             os.killpg(record.agent, signum)
             os.killpg(record.agent, signal.SIGCONT)
-        deadline = clock.monotonic() + SIGNAL_WAIT_SECS
-        while _is_agent_alive(procs, record) and clock.monotonic() < deadline:
-            clock.sleep(_POLL_SECS)
+        wait_until(clock, lambda: not _is_agent_alive(procs, record), SIGNAL_WAIT_SECS, _POLL_SECS)
     return f"the agent of its last run (pid {record.agent}) does not end" if _is_agent_alive(procs, record) else ""
 
 

@@ -10,6 +10,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 
 from sot_tui.base import runner
+from sot_tui.base.clock import wait_until
 from sot_tui.base.process_backends import procfs
 lazy from sot_tui.base.clock import Clock
 lazy from sot_tui.base.disk import Disk
@@ -31,9 +32,8 @@ def enter_systemd_scope(disk: Disk, clock: Clock, environ: Mapping[str, str], ro
         if "/session-" in _read_cgroup(disk):
             _keep_login_session_open()
         if _request_systemd_scope(name, os.getpid(), bus_env):
-            deadline = clock.monotonic() + MOVE_SECS  # the reply only says that the job is queued
-            while name not in _read_cgroup(disk) and clock.monotonic() < deadline:
-                clock.sleep(0.01)
+            # The reply only says that the job is queued.
+            wait_until(clock, lambda: name in _read_cgroup(disk), MOVE_SECS, 0.01)
 
 
 def _request_systemd_scope(name: str, pid: int, environ: Mapping[str, str]) -> bool:

@@ -7,6 +7,7 @@ from hypothesis import given, strategies as st
 
 from sot_tui.base import clock
 from sot_tui.base.errors import UsageError
+from tests.support.fake_system import JumpingClock
 
 NEWEST = 253_402_300_799
 """The last second of the year 9999: what four digits can say."""
@@ -85,3 +86,18 @@ def test_sleep_lasts_the_requested_time() -> None:
 @pytest.mark.parametrize("timestamp", [0, -1, 1e30])
 def test_unknown_or_out_of_range_time_shows_no_date(timestamp):
     assert not clock.format_time(timestamp)
+
+
+def test_wait_returns_the_first_true_result() -> None:
+    jumping = JumpingClock()
+    results = iter(["", "", "ready"])
+    assert clock.wait_until(jumping, lambda: next(results), 10, 1) == "ready"
+    assert jumping.slept == [1, 1]
+
+
+@pytest.mark.parametrize("secs", [0, 3])
+def test_wait_probes_once_more_at_its_deadline(secs: int) -> None:
+    jumping = JumpingClock()
+    probed_after = []
+    assert not clock.wait_until(jumping, lambda: probed_after.append(sum(jumping.slept)), secs, 1)
+    assert probed_after == list(range(secs + 1))

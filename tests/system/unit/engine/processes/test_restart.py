@@ -101,7 +101,6 @@ class Machine:
 
 @pytest.fixture
 def machine(tmp_path, monkeypatch):
-    monkeypatch.setattr(restart, "_POLL_SECS", 1)
     return Machine(tmp_path, monkeypatch)
 
 
