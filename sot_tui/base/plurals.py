@@ -1,6 +1,8 @@
 """Writes counts in English."""
 
 
-def pluralize(count: int, noun: str) -> str:
-    """Return a count with its noun in the singular or the plural, such as "3 lines"."""
-    return f"{count:,} {noun}" if count == 1 else f"{count:,} {noun}s"
+def pluralize(count: int, singular: str, plural: str = "") -> str:
+    """Return a count with its noun, such as "3 lines". Give `plural` if adding an "s" is wrong, as for "agent is"."""
+    if count == 1:
+        return f"1 {singular}"
+    return f"{count:,} {plural}" if plural else f"{count:,} {singular}s"

@@ -12,6 +12,7 @@ from enum import IntEnum
 from operator import attrgetter
 from typing import NamedTuple
 
+from sot_tui.base.plurals import pluralize
 from sot_tui.base.records import Record
 from sot_tui.fleet import labels
 from sot_tui.fleet.checks.current import get_current_check, has_ended_with_question
@@ -571,7 +572,7 @@ def format_waiting_agent_count(count: int) -> str:
     """Format the number of agents waiting for the user as "2 need you", or "Nobody needs you"."""
     if not count:
         return "Nobody needs you"
-    return "1 needs you" if count == 1 else f"{count} need you"
+    return pluralize(count, "needs you", "need you")
 
 
 def format_window_title(
@@ -598,7 +599,7 @@ def format_window_title(
     if needs or is_all_clear:
         phrases.insert(0, format_waiting_agent_count(needs).lower())
     if messages:
-        phrases.append(f"{messages} messages" if messages > 1 else f"{messages} message")
+        phrases.append(pluralize(messages, "message"))
     phrases += count_busy_agents(overview)
     title = f"sot {fleet.host}".rstrip()
     status = ", ".join(phrases)

@@ -1,6 +1,7 @@
 """Formats a checkout's git state as text and as JSON, for both the dashboard and the commands. No I/O."""
 
 from sot_tui.base.clock import format_age as format_duration, format_timestamp
+from sot_tui.base.plurals import pluralize
 from sot_tui.git.pulls.status_text import serialize_pull_request_status
 from sot_tui.git.status import (
     NO_BASE,
@@ -16,10 +17,6 @@ lazy from sot_tui.git.pulls.values import PullRequestStatus
 ALL_COMMITTED = "all committed"
 
 
-def _format_file_count(count: int) -> str:
-    return f"{count:,} files" if count > 1 else f"{count:,} file"
-
-
 def format_line_counts(added: int | None, removed: int | None) -> tuple[str, str]:
     """Format the numbers of lines added and removed, such as `+3` and `−2`. Zero gives an empty string."""
     return f"+{added}" if added else "", f"−{removed}" if removed else ""
@@ -27,7 +24,7 @@ def format_line_counts(added: int | None, removed: int | None) -> tuple[str, str
 
 def format_change_totals(totals: ChangedFileAndLineCounts) -> str:
     """Summarize changed files, such as `2 files changed +3 −2`."""
-    count = f"{_format_file_count(totals.files)} changed" if totals.files else "no changes"
+    count = f"{pluralize(totals.files, 'file')} changed" if totals.files else "no changes"
     return " ".join(filter(None, (count, *format_line_counts(totals.added, totals.removed))))
 
 
@@ -49,7 +46,7 @@ def describe_branch_status(status: GitStatus) -> list[str]:
     if status.is_merged:
         return [f"merged into {status.base}", *phrases]
     if status.earlier_files:
-        phrases.append(f"{_format_file_count(status.earlier_files)} changed before it started")
+        phrases.append(f"{pluralize(status.earlier_files, 'file')} changed before it started")
     if status.clean is not None:
         phrases.append(ALL_COMMITTED if status.clean else "not committed")
     return phrases

@@ -12,6 +12,7 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from sot_tui.base import paths
+from sot_tui.base.plurals import pluralize
 from sot_tui.base.records import Record
 lazy from sot_tui.comm.registry import Registry
 
@@ -348,10 +349,10 @@ def describe_uncommitted_or_unmerged_work(state: WorktreeState) -> str:
     """Return a sentence such as "2 files are not committed", or "" if no such work is known."""
     count = state.changes.changed + state.changes.untracked if state.changes else 0
     if count:
-        return f"{count} files are not committed" if count > 1 else "1 file is not committed"
+        return f"{pluralize(count, 'file is', 'files are')} not committed"
     ahead = state.ahead if state.unsaved is None else state.unsaved
     if ahead:
-        return f"{ahead} commits are not in {state.base}" if ahead > 1 else f"1 commit is not in {state.base}"
+        return f"{pluralize(ahead, 'commit is', 'commits are')} not in {state.base}"
     return ""
 
 
@@ -365,6 +366,5 @@ def _describe_unsaved_work(state: WorktreeState, changes: UncommittedFileCounts,
         return f"its work was reverted in {state.base}; name it to remove it"
     if blocking and not ignored:
         names = f": {join_names_with_limit(state.blocking_ignored, 3)}" if state.blocking_ignored else ""
-        noun = "paths" if blocking > 1 else "path"
-        return f"{blocking} ignored {noun} would be deleted; --ignored allows that{names}"
+        return f"{pluralize(blocking, 'ignored path')} would be deleted; --ignored allows that{names}"
     return ""

@@ -11,6 +11,7 @@ from textual.content import Content
 lazy from textual.app import ComposeResult
 
 from sot_tui.base.clock import format_age
+from sot_tui.base.plurals import pluralize
 from sot_tui.base.records import Record
 from sot_tui.engine.client import InspectAllLocks, RegistryAndInboxLockStates
 from sot_tui.fleet import proc_locks
@@ -319,5 +320,5 @@ def _describe_free_and_unknown_locks(locks: RegistryAndInboxLockStates) -> list[
     if others is None:
         notes.append("Old clearing markers could not be counted")
     elif others:
-        notes.append(f"{others} old clearing marker{'s' if others > 1 else ''} (harmless)")
+        notes.append(f"{pluralize(others, 'old clearing marker')} (harmless)")
     return notes

@@ -15,6 +15,7 @@ from contextlib import contextmanager, suppress
 from sot_tui.base import about, paths, peers, processes, runner
 from sot_tui.base.clock import wait_until
 from sot_tui.base.errors import RefusedError, SotError, describe_error
+from sot_tui.base.plurals import pluralize
 from sot_tui.client import daemon_lock, endpoints, rpc, versions
 from sot_tui.client.daemon_lock import DaemonLockHolder
 from sot_tui.client.local_engine import LocalEngineClient
@@ -115,8 +116,7 @@ def stop_daemon(home: CommHome, environ: Mapping[str, str]) -> str:
     count = sum(row.phase in {"starting", "ready", "unreachable"} for row in rows)
     if not count:
         return "Background service stopped"
-    agents = "1 agent is" if count == 1 else f"{count} agents are"
-    return f"Background service stopped. {agents} still running"
+    return f"Background service stopped. {pluralize(count, 'agent is', 'agents are')} still running"
 
 
 def restart_daemon(home: CommHome, environ: Mapping[str, str]) -> str:

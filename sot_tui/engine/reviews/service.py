@@ -10,6 +10,7 @@ from contextlib import suppress
 from functools import partial
 
 from sot_tui.base.errors import RefusedError, UnreadableError, describe_error
+from sot_tui.base.plurals import pluralize
 from sot_tui.engine.client import (
     UNSENT_PROMPT,
     DiffResult,
@@ -179,7 +180,7 @@ class ReviewService:
                     raise RefusedError(f"the unsent comments on the earlier {name} could not be saved: {error}")
             await self._run_in_store_thread(store.delete_review)
         if unsent:
-            comments = f"{len(unsent)} unsent comments are" if len(unsent) > 1 else "1 unsent comment is"
+            comments = pluralize(len(unsent), "unsent comment is", "unsent comments are")
             notice = f"The worktree {name} was removed. {comments} now a draft; u in the list shows it"
             self._core.log_event(EventTopic.NOTICE, notice)
 

@@ -1,5 +1,6 @@
 """What the user should know about a task before it lands. The dashboard's and the command's plans both show it."""
 
+from sot_tui.base.plurals import pluralize
 from sot_tui.fleet.checks.current import get_current_check
 from sot_tui.fleet.checks.turn_end import describe_missing_report
 from sot_tui.fleet.checks.wording import explain_check
@@ -35,8 +36,7 @@ def list_merge_warnings(fleet: Fleet, agent: AgentView, now: float) -> list[str]
         warnings += ["It passed with changed tests", explain_check(check).removesuffix(".")]
     review = fleet.reviews.get(agent.work_folder)
     if review and review.open_findings:
-        findings = "findings" if review.open_findings > 1 else "finding"
-        warnings.append(f"Its review has {review.open_findings} open {findings}")
+        warnings.append(f"Its review has {pluralize(review.open_findings, 'open finding')}")
     if open_mail := describe_open_mail(agent):
         warnings.append(f"It has {open_mail}")
     if agent.task:

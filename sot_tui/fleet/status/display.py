@@ -1,6 +1,7 @@
 """Builds the state, summary and age that are displayed for an agent. No I/O: the current time is an argument."""
 
 from sot_tui.base.clock import format_age, parse_timestamp
+from sot_tui.base.plurals import pluralize
 from sot_tui.base.records import Record
 from sot_tui.fleet.lifecycle.phases import Cause
 from sot_tui.fleet.lifecycle.status import get_task_status
@@ -129,7 +130,7 @@ def _describe_others_at_limit(fleet: Fleet, agent: AgentView, now: float) -> str
 def _build_status_for_users_own_inbox(agent: AgentView) -> AgentDisplayStatus:
     mail = agent.mail
     if mail.unseen_count:
-        summary = f"{mail.unseen_count} message{'s' if mail.unseen_count > 1 else ''} for you"
+        summary = f"{pluralize(mail.unseen_count, 'message')} for you"
         return AgentDisplayStatus(State.YOU, State.YOU.value, summary, parse_timestamp(mail.oldest_unseen_at))
     return AgentDisplayStatus(State.YOU, State.YOU.value, "no new messages", None, doubtful=True)
 

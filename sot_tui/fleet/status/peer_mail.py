@@ -6,6 +6,7 @@ from contextlib import suppress
 
 from sot_tui.base.clock import parse_timestamp
 from sot_tui.base.errors import UnreadableError
+from sot_tui.base.plurals import pluralize
 from sot_tui.comm.names import NOTICE_SENDER
 from sot_tui.fleet.identity_cache import cache_last_result
 from sot_tui.fleet.values.mail import InboxSummary, PeerQuestion
@@ -58,7 +59,7 @@ def group_questions_by_asker(mail: Mapping[str, InboxSummary]) -> Mapping[str, l
 def describe_open_mail(agent: AgentView) -> str:
     """Say what is left open in an agent's inbox, as in "2 unread messages and 1 open question"."""
     counts = ((agent.mail.unread, "unread message"), (len(agent.mail.asked), "open question"))
-    return " and ".join(f"{count} {noun}s" if count > 1 else f"1 {noun}" for count, noun in counts if count)
+    return " and ".join(pluralize(count, noun) for count, noun in counts if count)
 
 
 def format_mail_notes(agent: AgentView, *, narrow: bool) -> str:

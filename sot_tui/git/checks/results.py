@@ -4,6 +4,7 @@ from enum import Enum
 
 from sot_tui.agents.sessions.turn_mark import TurnMark
 from sot_tui.base.json_values import json_keys, none_as_zero
+from sot_tui.base.plurals import pluralize
 from sot_tui.base.records import Record
 
 MAX_TRIES = 10
@@ -231,5 +232,4 @@ class WorkCheck(Record):
 
 
 def describe_skipped_tests(count: int) -> str:
-    noun = "tests" if count > 1 else "test"
-    return f"{count:,} {noun} skipped" if count else ""
+    return f"{pluralize(count, 'test')} skipped" if count else ""

@@ -7,6 +7,7 @@ lazy import shutil
 
 from sot_tui.base.clock import format_age
 from sot_tui.base.config import load_config
+from sot_tui.base.plurals import pluralize
 from sot_tui.base.records import Record
 from sot_tui.base.text import short_hash
 from sot_tui.git import project, runner
@@ -257,10 +258,8 @@ class ScratchCommands:
         left_out = plan.files_left_out
         ran_without = ""
         if left_out:
-            files = "files" if len(left_out) > 1 else "file"
-            ran_without = (
-                f". It ran without {len(left_out):,} uncommitted {files}: {join_names_with_limit(left_out, 3)}"
-            )
+            files = pluralize(len(left_out), "uncommitted file")
+            ran_without = f". It ran without {files}: {join_names_with_limit(left_out, 3)}"
         if self._scratch.is_confined:
             ran_without += ". It ran confined, as for any sandboxed task"
         if base and self._fails_on_base(step, base[1]):

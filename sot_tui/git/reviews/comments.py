@@ -4,6 +4,7 @@ import time
 from collections.abc import Sequence
 lazy from difflib import SequenceMatcher
 
+from sot_tui.base.plurals import pluralize
 from sot_tui.base.text import sanitize_line, sanitize_lines
 from sot_tui.git import diff
 from sot_tui.git.reviews.values import ReviewComment
@@ -85,8 +86,7 @@ def format_findings(comments: Sequence[ReviewComment]) -> str:
 
 def format_comments(comments: Sequence[ReviewComment]) -> str:
     """Format review comments as one message. Every code line is quoted, so none can pass for the user's own words."""
-    noun = "comments" if len(comments) > 1 else "comment"
-    parts = [f"{len(comments)} {noun} on your changes."]
+    parts = [f"{pluralize(len(comments), 'comment')} on your changes."]
     for comment in sorted(comments, key=lambda comment: (comment.path, comment.first)):
         heading = format_location(comment)
         if comment.author:

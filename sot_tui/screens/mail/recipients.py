@@ -46,8 +46,8 @@ def format_broadcast_status(fleet: Fleet, recipients: list[str], now: float, *, 
     offline = list_offline_recipients(fleet, recipients, now)
     if not offline:
         return show.make_sanitized_content(f"{audience}, all online", "$state-done")
-    verb = "is" if len(offline) == 1 else "are"
-    return show.make_sanitized_content(f"{audience} · {len(offline)} {verb} offline and will not get it", "$warning")
+    absent = pluralize(len(offline), "is offline", "are offline")
+    return show.make_sanitized_content(f"{audience} · {absent} and will not get it", "$warning")
 
 
 def list_offline_recipients(fleet: Fleet, recipients: list[str], now: float) -> list[str]:

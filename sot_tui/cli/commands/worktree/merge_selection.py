@@ -4,6 +4,7 @@ import os
 from collections.abc import Collection
 
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.plurals import pluralize
 from sot_tui.base.text import sanitize_line
 from sot_tui.cli.shared.console import print_stderr
 from sot_tui.client import endpoints
@@ -62,8 +63,9 @@ class ProjectTasks:
         checks = filter(None, (get_current_check(agent, self._now) for agent in get_roster(self._fleet).listed))
         unfinished = [check for check in checks if check.repository == self._common and not check.is_final]
         if unfinished:
-            noun = "tasks" if len(unfinished) > 1 else "task"
-            _report_left_out(f"{len(unfinished)} {noun} whose check has not ended; run this again when it has")
+            _report_left_out(
+                f"{pluralize(len(unfinished), 'task')} whose check has not ended; run this again when it has"
+            )
         for agent, reason in find_weakened_tasks(self._fleet, self._common, self._now).items():
             if agent not in named:
                 _report_left_out(f"{labels.display_name(self._fleet, agent)}: {reason}")

@@ -4,6 +4,7 @@ from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 
 from sot_tui.base.clock import format_age
+from sot_tui.base.plurals import pluralize
 from sot_tui.base.records import Record
 
 RESUME_HINT = "An ended agent can be resumed from the history"
@@ -64,7 +65,7 @@ def format_landing_title(method: str, forecasts: Iterable[LandingForecast], targ
     count = sum(forecast.lands for forecast in forecasts)
     if not count:
         return f"Go on, although no task would land on {targets}"
-    tasks = f"{count} tasks" if count > 1 else "1 task"
+    tasks = pluralize(count, "task")
     if method == "pr":
         return f"Send {tasks} as one pull request into {targets}"
     preposition = "onto" if method == "rebase" else "into"
