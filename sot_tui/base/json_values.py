@@ -21,9 +21,6 @@ import msgspec
 
 from sot_tui.base.records import Record
 
-OMITTED_IF_EMPTY = {"omitted_if_empty": True}
-"""The metadata of a dataclass field that is encoded only when it has a value."""
-
 _SCALARS = frozenset({str, int, float, bool, type(None)})
 _MAX_TIME = 1 << 35
 """The largest integer that is accepted for a float. Most floats are times, and formatting a later one fails."""
@@ -82,8 +79,7 @@ def list_json_fields(kind: Any) -> tuple[JsonField, ...]:
     """Return the fields of a dataclass or named tuple, in their order."""
     keys = {name: key for base in reversed(kind.__mro__) for name, key in _KEYS.get(base, {}).items()}
     zeros = {name for base in kind.__mro__ for name in _NONE_AS_ZERO.get(base, ())}
-    specs = getattr(kind, "__dataclass_fields__", {})
-    omitted = {name for name, spec in specs.items() if spec.metadata == OMITTED_IF_EMPTY}
+    omitted = getattr(kind, "OMITTED_IF_EMPTY", ())
     return tuple(
         JsonField(kind, name, keys.get(name, name), is_required, name in omitted, name in zeros)
         for name, is_required in _map_fields_to_is_required(kind).items()
@@ -111,7 +107,7 @@ def encode_value(value: Any) -> Any:
 
 def encode_command(command: Any) -> dict[str, Any]:
     """Encode a command's fields as JSON. Fields at their default are omitted."""
-    specs = command.__dataclass_fields__
+    specs = {spec.name: spec for spec in msgspec.structs.fields(command)}
     parts = ((field, getattr(command, field.name)) for field in list_json_fields(command.__class__))
     return {field.key: _encode_argument(part) for field, part in parts if part != specs[field.name].default}
 
@@ -119,7 +115,7 @@ def encode_command(command: Any) -> dict[str, Any]:
 def _encode_argument(value: Any) -> Any:
     if type(value) is tuple:
         return [_encode_argument(item) for item in value]
-    return encode_command(value) if _is_dataclass(value) else encode_value(value)
+    return encode_command(value) if isinstance(value, Record) else encode_value(value)
 
 
 def decode_value(kind: Any, data: Any, *, lenient: bool = False) -> Any:

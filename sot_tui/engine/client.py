@@ -8,6 +8,7 @@ a result and not an exception. Everything in `engine/command_types/` is exported
 from collections.abc import Callable, Collection
 from typing import Protocol
 
+from sot_tui.base.records import Record
 from sot_tui.engine.command_types.answers import *  # noqa: F403
 from sot_tui.engine.command_types.checks import *  # noqa: F403
 from sot_tui.engine.command_types.command import *  # noqa: F403
@@ -17,7 +18,6 @@ from sot_tui.engine.command_types.command import (
     CommandOrigin as CommandOrigin,
 )
 from sot_tui.engine.command_types.events import *  # noqa: F403
-from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.engine.command_types.history import *  # noqa: F403
 from sot_tui.engine.command_types.lifecycle import *  # noqa: F403
 from sot_tui.engine.command_types.limits import *  # noqa: F403
@@ -46,8 +46,7 @@ type TerminalViewer = CapsuleClient
 """A live view of an agent's terminal: its screen and input. Requests raise once the terminal is gone."""
 
 
-@frozen
-class TerminalUnavailable:
+class TerminalUnavailable(Record):
     """Returned instead of a `TerminalViewer` when an agent has no live terminal on this machine."""
 
     message: str

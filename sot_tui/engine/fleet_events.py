@@ -9,7 +9,7 @@ the time of that read (WRI-11).
 from collections.abc import Mapping
 from typing import Any, assert_never
 
-from sot_tui.engine.command_types.frozen_dataclass import frozen
+from sot_tui.base.records import Record
 from sot_tui.fleet.values.engine import EngineRole, ServiceFailure
 from sot_tui.fleet.values.mail import InboxSummary, MailCountStatus
 from sot_tui.fleet.values.registry import RegistryEntry, RegistryReadResult, RegistryReadStatus
@@ -23,15 +23,13 @@ lazy from sot_tui.engine.command_types.events import EventTopic
 lazy from sot_tui.fleet.values.fleet import Fleet
 
 
-@frozen
-class FleetFieldsUpdated:
+class FleetFieldsUpdated(Record):
     """An event that replaces named fields of the fleet."""
 
     fields: Mapping[str, Any]
 
 
-@frozen
-class RegistryLoaded:
+class RegistryLoaded(Record):
     """An event that carries the contents of the agent registry after a successful read."""
 
     agents: Mapping[str, RegistryEntry]
@@ -39,22 +37,19 @@ class RegistryLoaded:
     at: float
 
 
-@frozen
-class RegistryLoadFailed:
+class RegistryLoadFailed(Record):
     missing: bool
     reason: str
     no_home: bool = False
 
 
-@frozen
-class UnreadCountsUpdated:
+class UnreadCountsUpdated(Record):
     """An event with new unread counts for the inboxes that have changed."""
 
     mail: Mapping[str, InboxSummary]
 
 
-@frozen
-class RegistryLockInspected:
+class RegistryLockInspected(Record):
     """An event with the result of inspecting the registry lock.
 
     `apply_event_to_fleet` later fills in two fields of `seen`: how many inspections have found this same lock
@@ -66,20 +61,17 @@ class RegistryLockInspected:
     cleared: RegistryLockRemoval | None = None
 
 
-@frozen
-class ServiceFailed:
+class ServiceFailed(Record):
     service: str
     message: str
     at: float
 
 
-@frozen
-class ServiceRecovered:
+class ServiceRecovered(Record):
     service: str
 
 
-@frozen
-class LogOnlyEvent:
+class LogOnlyEvent(Record):
     """An event that only adds a line to the event log, and changes no agent's state."""
 
     topic: EventTopic
@@ -89,8 +81,7 @@ class LogOnlyEvent:
     """Seconds since the epoch; None means now."""
 
 
-@frozen
-class EngineRoleDecided:
+class EngineRoleDecided(Record):
     """An event that says whether this engine may write or is read-only, and why. A change between the two is logged."""
 
     role: EngineRole

@@ -2,8 +2,8 @@
 
 import re
 from collections.abc import Sequence
-from dataclasses import dataclass
 
+from sot_tui.base.records import Record
 from sot_tui.wake.box_position import InputBox, find_start_of_text
 from sot_tui.wake.cells import Cell, join_cell_text
 lazy from sot_tui.agents.input_boxes import InputBoxStyle
@@ -14,8 +14,7 @@ _PADDING = 2
 _SCROLLBAR = re.compile("[│┃▀-▐]")
 
 
-@dataclass(frozen=True, slots=True)
-class BoxContents:
+class BoxContents(Record):
     """What one screen shows inside an input box."""
 
     screen: ScreenSnapshot

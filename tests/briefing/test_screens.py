@@ -1,7 +1,7 @@
 """Where the user reads a task's report, and what the dashboard's plan proposes."""
 
 import re
-from dataclasses import replace
+from copy import replace
 
 import pytest
 

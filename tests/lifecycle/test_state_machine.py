@@ -5,7 +5,8 @@ fleets of three tasks, so it also covers where the facts come from: what a look 
 """
 
 import random
-from dataclasses import dataclass, field, replace
+from copy import replace
+from dataclasses import dataclass, field
 
 from sot_tui.agents.report import BLOCKED, DONE, ERROR, IDLE, REPORT, WORKING, StatusReport
 from sot_tui.agents.sessions.session import Session

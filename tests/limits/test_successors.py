@@ -3,7 +3,7 @@
 import json
 import os
 from asyncio import sleep
-from dataclasses import replace
+from copy import replace
 from pathlib import Path
 from types import SimpleNamespace
 

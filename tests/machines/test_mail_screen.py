@@ -3,7 +3,7 @@
 import asyncio
 import math
 import os
-from dataclasses import replace
+from copy import replace
 from pathlib import Path
 from time import monotonic
 

@@ -1,7 +1,7 @@
 """What the landing's dialogs say about tasks with titles, from the plan to an undo."""
 
 import asyncio
-from dataclasses import replace
+from copy import replace
 
 import pytest
 

@@ -6,7 +6,7 @@ import shlex
 import shutil
 import subprocess
 import tomllib
-from dataclasses import replace
+from copy import replace
 
 import pytest
 

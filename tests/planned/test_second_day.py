@@ -3,7 +3,7 @@
 import re
 import subprocess
 import time
-from dataclasses import replace
+from copy import replace
 from pathlib import Path
 
 import pytest

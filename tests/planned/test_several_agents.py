@@ -1,7 +1,7 @@
 """Which agent and mode each task of a plan gets, and what the plan shows of that."""
 
 import os
-from dataclasses import replace
+from copy import replace
 
 import pytest
 

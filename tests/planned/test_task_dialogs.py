@@ -1,7 +1,7 @@
 """The dialogs for planned tasks, checks and reviewers act only when confirmed, and on what they have shown."""
 
 import asyncio
-from dataclasses import replace
+from copy import replace
 from types import SimpleNamespace
 
 import pytest

@@ -1,7 +1,7 @@
 """The pull request dialogs on a scripted engine: they act once, after all was shown, and keep what was typed."""
 
 import asyncio
-from dataclasses import replace
+from copy import replace
 from unittest.mock import AsyncMock
 
 import pytest

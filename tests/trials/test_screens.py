@@ -1,7 +1,7 @@
 """The plan follows its trials without holding up a key, and one key checks again what a base has held."""
 
 import asyncio
-from dataclasses import replace
+from copy import replace
 
 import pytest
 

@@ -1,7 +1,5 @@
 """Handlers of the commands for locks, stale registry entries and the event log."""
 
-from dataclasses import replace
-
 from sot_tui.base import paths
 from sot_tui.engine.client import CommandOutcome, EventLogPage, EventTopic, ReadEventLog, RemoveStaleAddress
 from sot_tui.engine.comm.home_scan import MessageFolderScanner
@@ -27,7 +25,7 @@ async def _inspect_registry_and_inbox_locks(
 ) -> locks.RegistryAndInboxLockStates:
     state = await context.core.run_in_thread("look", context.get(MessageFolderScanner).observer.inspect_all_locks)
     context.core.apply_event(RegistryLockInspected(state.registry, context.home.clock.monotonic()))
-    return replace(state, registry=context.core.fleet.lock)
+    return state.replace(registry=context.core.fleet.lock)
 
 
 @command_handler(locks.PauseRegistryWrites)

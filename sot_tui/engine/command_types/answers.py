@@ -10,12 +10,10 @@ from sot_tui.engine.command_types.command import (
     CommandResult,
     ResultWithErrorField,
 )
-from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.fleet.values.requests import PendingAgentRequest
 lazy from sot_tui.wake.choices import ParsedDialog
 
 
-@frozen
 class MarkTurnSeen(Command[CommandOutcome], name="clear_done", access=WRITES):
     """Record that the user has seen an agent's finished turn, which clears its `done` flag (WRK-18)."""
 
@@ -23,7 +21,6 @@ class MarkTurnSeen(Command[CommandOutcome], name="clear_done", access=WRITES):
 
 
 @json_keys(snoozed="aside")
-@frozen
 class SnoozeWaitingAgent(Command[CommandOutcome], name="set_aside", access=WRITES):
     """Snooze an agent's request for attention until the agent's state changes. `snoozed=False` ends the snooze."""
 
@@ -31,14 +28,12 @@ class SnoozeWaitingAgent(Command[CommandOutcome], name="set_aside", access=WRITE
     snoozed: bool = True
 
 
-@frozen
 class RemoveStaleAddress(Command[CommandOutcome], name="leave", access=WRITES):
     """Unregister the address of an agent that no longer runs. The result has the same message as `sot-tui leave`."""
 
     handle: str
 
 
-@frozen
 class TerminalDialogContent(ResultWithErrorField):
     """The dialog that an agent shows in its terminal."""
 
@@ -70,21 +65,18 @@ class TerminalDialogContent(ResultWithErrorField):
         )
 
 
-@frozen
 class ReadDialogInEnlargedTerminal(Command[TerminalDialogContent], name="read_whole_dialog", access=READS):
     """Return the full text of a dialog that is cut off on screen, by briefly making the agent's terminal taller."""
 
     row: str
 
 
-@frozen
 class ReadTerminalDialog(Command[TerminalDialogContent], name="read_dialog", access=READS):
     """Return the dialog on an agent's screen."""
 
     row: str
 
 
-@frozen
 class AnswerDialog(Command[CommandOutcome], name="answer_dialog", access=USER_ONLY, if_refused="nothing was changed"):
     """Answer an agent's dialog, provided that its screen still shows exactly what the user saw."""
 
@@ -95,7 +87,6 @@ class AnswerDialog(Command[CommandOutcome], name="answer_dialog", access=USER_ON
     """`TerminalDialogContent.lines` as the user saw them."""
 
 
-@frozen
 class AnswerAgentRequest(
     Command[CommandOutcome], name="answer_need", access=USER_ONLY, if_refused="nothing was answered"
 ):
@@ -108,14 +99,12 @@ class AnswerAgentRequest(
     """Ignored: the engine determines the origin itself."""
 
 
-@frozen
 class AllowRequests(Command[CommandOutcome], name="allow_requests", access=USER_ONLY, if_refused="nothing was allowed"):
     """Allow the commands of these requests once, each when fewer than `max_working` agents work."""
 
     ids: tuple[str, ...]
 
 
-@frozen
 class KeyboardOnlyDialogs(CommandResult):
     """The open dialogs that can be answered only by pressing keys in an agent's terminal.
 
@@ -125,12 +114,10 @@ class KeyboardOnlyDialogs(CommandResult):
     requests: tuple[tuple[str, PendingAgentRequest], ...] = ()
 
 
-@frozen
 class ReadKeyboardOnlyDialogs(Command[KeyboardOnlyDialogs], name="read_screens", access=READS):
     """Read the dialogs on agents' screens that can be answered only with keystrokes, not through a hook or a server."""
 
 
-@frozen
 class SetAwayMode(Command[CommandOutcome], name="set_away", access=USER_ONLY):
     """Turn away mode on or off."""
 

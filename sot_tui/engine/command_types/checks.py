@@ -1,10 +1,8 @@
 """Commands about the check of an agent's work. `Fleet.checks` has the results."""
 
 from sot_tui.engine.command_types.command import READS, Command, CommandOutcome, ResultWithErrorField
-from sot_tui.engine.command_types.frozen_dataclass import frozen
 
 
-@frozen
 class CheckOutput(ResultWithErrorField):
     """The command, message and last output lines of an agent's check. All of this text is untrusted."""
 
@@ -16,14 +14,12 @@ class CheckOutput(ResultWithErrorField):
     error: str = ""
 
 
-@frozen
 class ReadCheckOutput(Command[CheckOutput], name="read_check", access=READS):
     """Return the end of the output of an agent's running or finished check."""
 
     agent: str
 
 
-@frozen
 class RunCheck(Command[CommandOutcome], name="run_check"):
     """Check an agent's work now, and after each of its later turns."""
 
@@ -32,7 +28,6 @@ class RunCheck(Command[CommandOutcome], name="run_check"):
     """Whether to also search the agent's passed work for untested changes, from now on."""
 
 
-@frozen
 class StopTries(Command[CommandOutcome], name="stop_tries"):
     """Send no more failed checks back to an agent."""
 

@@ -5,14 +5,14 @@ dashboard whose engine runs in another process does not import them.
 """
 
 import re
-from dataclasses import field, replace
 from enum import Enum
 from typing import Any, ClassVar, Self, cast, get_args, get_origin
 
+from msgspec import StructMeta
+
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.json_values import OMITTED_IF_EMPTY, json_keys
+from sot_tui.base.json_values import json_keys
 from sot_tui.base.records import Record
-from sot_tui.engine.command_types.frozen_dataclass import frozen
 
 REPLY_LOST = "reply_lost"
 """The `code` of a command that may have run. If that was on another machine, a notice will tell whether it did."""
@@ -49,22 +49,37 @@ COMMANDS: dict[str, type[Command[Any]]] = {}
 """Every command by its wire name. Importing `engine.client` fills it."""
 
 
-class Command[T]:
-    """A request to the engine; the type parameter is its result."""
+class _CommandType(StructMeta):
+    """Enters each command in the table. It is a metaclass, since a record's own refuses keywords of ours."""
 
-    __slots__ = ()
-    spec: ClassVar[CommandSpec]
-
-    def __init_subclass__(cls, *, name: str, access: AccessLevel = USER_ONLY, if_refused: str | None = None) -> None:
-        super().__init_subclass__()
+    def __new__(
+        cls,
+        class_name: str,
+        bases: tuple[type, ...],
+        namespace: dict[str, Any],
+        *,
+        name: str = "",
+        access: AccessLevel = USER_ONLY,
+        if_refused: str | None = None,
+    ) -> Any:
+        command: Any = super().__new__(cls, class_name, bases, namespace)
+        if not any(isinstance(base, cls) for base in bases):
+            return command  # `Command` itself
         if not name or name in COMMANDS:
-            raise TypeError(f"{cls.__name__} needs a wire name of its own, not {name!r}")
-        # The result type is the `T` of `Command[T]` in the subclass's list of bases.
-        (result,) = next(get_args(base) for base in vars(cls)["__orig_bases__"] if get_origin(base) is Command)
+            raise TypeError(f"{class_name} needs a wire name of its own, not {name!r}")
+        # The result type is the `T` of `Command[T]` in the list of bases.
+        (result,) = next(get_args(base) for base in namespace["__orig_bases__"] if get_origin(base) is Command)
         if if_refused is None:
             if_refused = "" if access is READS else "nothing was written"
-        cls.spec = CommandSpec(name, access, result, if_refused)
-        COMMANDS[name] = cls
+        command.spec = CommandSpec(name, access, result, if_refused)
+        COMMANDS[name] = command
+        return command
+
+
+class Command[T](Record, metaclass=_CommandType):
+    """A request to the engine; the type parameter is its result."""
+
+    spec: ClassVar[CommandSpec]
 
     def needs_write_access(self) -> bool:
         """Return whether this command may change state, so that a read-only engine must refuse it.
@@ -92,7 +107,7 @@ class Command[T]:
         """Return a failure with the code `REPLY_LOST`, if this command's result has a code."""
         result = self.build_failure(reason)
         if isinstance(getattr(result, "code", None), str):
-            return cast("T", replace(cast("Any", result), code=REPLY_LOST))
+            return cast("T", cast("Any", result).replace(code=REPLY_LOST))
         return result
 
     def build_refusal(self, reason: str) -> T:
@@ -105,7 +120,7 @@ def format_command_failure(action: str, reason: str, code: str) -> str:
     return f"{'Perhaps not' if code == REPLY_LOST else 'Not'} {action}: {reason}"
 
 
-class CommandResult:
+class CommandResult(Record):
     """Base class of all command results."""
 
     @classmethod
@@ -118,18 +133,19 @@ class CommandResult:
 
 
 @json_keys(succeeded="good", message="sentence")
-@frozen
 class CommandOutcome(CommandResult):
     """Success or failure, with a message for the user. An empty message is not shown."""
 
     succeeded: bool
     message: str = ""
-    code: str = field(default="", metadata=OMITTED_IF_EMPTY)
+    code: str = ""
     """Identifies a failure that callers handle. Never test the message instead."""
-    around_name: tuple[str, ...] = field(default=(), metadata=OMITTED_IF_EMPTY)
+    around_name: tuple[str, ...] = ()
     """The message for a dashboard, before and after an agent's name. Each dashboard has its own name for the agent."""
-    refusal: str = field(default="", metadata=OMITTED_IF_EMPTY)
+    refusal: str = ""
     """Why the command was refused, without the words that `message` puts around it. Read it through `reason`."""
+
+    OMITTED_IF_EMPTY = ("code", "around_name", "refusal")
 
     @property
     def reason(self) -> str:
@@ -158,7 +174,7 @@ class ResultWithErrorField(CommandResult):
 
     @classmethod
     def failure(cls, reason: str) -> Self:
-        return cls(error=reason)  # type: ignore[call-arg]  # each subclass declares the field
+        return cls(error=reason)  # each subclass declares the field
 
 
 class CommandOriginChannel(Enum):

@@ -1,11 +1,10 @@
 """The event log, and the command that reads it."""
 
-from dataclasses import dataclass
 from enum import Enum
 
 from sot_tui.base.json_values import json_keys
+from sot_tui.base.records import Record
 from sot_tui.engine.command_types.command import READS, Command, CommandResult
-from sot_tui.engine.command_types.frozen_dataclass import frozen
 
 
 class EventTopic(Enum):
@@ -46,8 +45,7 @@ class EventTopic(Enum):
 
 
 @json_keys(succeeded="good", topic="what")
-@dataclass(frozen=True, slots=True)
-class EventLogEntry:
+class EventLogEntry(Record):
     """One line of the event log. Its text may quote untrusted text."""
 
     number: int
@@ -59,7 +57,6 @@ class EventLogEntry:
     """False when something failed or was refused."""
 
 
-@frozen
 class EventLogPage(CommandResult):
     """A part of the event log, oldest first."""
 
@@ -68,7 +65,6 @@ class EventLogPage(CommandResult):
     """The path of the log file; empty if this engine writes none."""
 
 
-@frozen
 class ReadEventLog(Command[EventLogPage], name="read_events", access=READS):
     """Return the event log's lines after line number `after`. Old lines that have left memory are omitted."""
 

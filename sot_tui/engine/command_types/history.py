@@ -4,7 +4,6 @@ from sot_tui.agents.conversations import PastConversation
 from sot_tui.agents.transcripts.reading.entries import TranscriptEntry
 from sot_tui.base.records import Record
 from sot_tui.engine.command_types.command import READS, WRITES, Command, CommandOutcome, ResultWithErrorField
-from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.engine.command_types.terminals import UsesCallerEnvironment
 
 CONVERSATIONS_LIMIT = 1000
@@ -12,7 +11,6 @@ FINISHED_TASKS_LIMIT = 10_000
 """The most results of one search, and the most tasks in the list of finished work."""
 
 
-@frozen
 class ConversationPage(ResultWithErrorField):
     """Consecutive entries of a conversation log, oldest first, with their start and end positions in the log."""
 
@@ -28,7 +26,6 @@ class ConversationPage(ResultWithErrorField):
     error: str = ""
 
 
-@frozen
 class ReadConversationPage(Command[ConversationPage], name="read_conversation", access=READS):
     """Return a part of a conversation log. The log must belong to a listed agent, or have been found by a search."""
 
@@ -66,7 +63,6 @@ class ConversationSearchHit(Record):
     at: float
 
 
-@frozen
 class ConversationSearchResults(ResultWithErrorField):
     """One batch of results from a search of past conversations, newest first. The search may still be running."""
 
@@ -78,7 +74,6 @@ class ConversationSearchResults(ResultWithErrorField):
     error: str = ""
 
 
-@frozen
 class SearchConversations(
     UsesCallerEnvironment, Command[ConversationSearchResults], name="search_conversations", access=READS
 ):
@@ -153,7 +148,6 @@ class PastTask(Record):
     cost: float | None = None
 
 
-@frozen
 class FinishedTasksThisWeek(ResultWithErrorField):
     """The tasks that agents finished this week, grouped by project. Today's groups come before the earlier ones."""
 
@@ -166,7 +160,6 @@ class FinishedTasksThisWeek(ResultWithErrorField):
     past_tasks: tuple[PastTask, ...] = ()
 
 
-@frozen
 class ListFinishedWork(UsesCallerEnvironment, Command[FinishedTasksThisWeek], name="list_finished_work", access=READS):
     """Return the tasks that agents finished today and this week."""
 
@@ -175,7 +168,6 @@ class ListFinishedWork(UsesCallerEnvironment, Command[FinishedTasksThisWeek], na
     """When the day and the week began for the caller, whose time zone may differ."""
 
 
-@frozen
 class AlternativeResumeFolders(ResultWithErrorField):
     """Other folders in which to resume a past conversation, if its original folder is gone or not allowed."""
 
@@ -188,7 +180,6 @@ class AlternativeResumeFolders(ResultWithErrorField):
     """How to get the removed worktree back instead, if git still has its work."""
 
 
-@frozen
 class FindAlternativeResumeFolders(Command[AlternativeResumeFolders], name="find_resume_folders", access=READS):
     """Return the folders in which a past conversation could be resumed instead of its original one."""
 
@@ -196,7 +187,6 @@ class FindAlternativeResumeFolders(Command[AlternativeResumeFolders], name="find
     past: PastConversation
 
 
-@frozen
 class CreateFolderForResume(Command[CommandOutcome], name="create_substitute_folder", access=WRITES):
     """Create a substitute folder for resuming a conversation whose original folder cannot be used.
 

@@ -2,12 +2,10 @@
 
 from sot_tui.base.json_values import json_keys
 from sot_tui.engine.command_types.command import USER_ONLY, Command, CommandOutcome, ResultWithErrorField
-from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.engine.command_types.merges import TaskToSendBack
 from sot_tui.engine.command_types.terminals import UsesCallerEnvironment
 
 
-@frozen
 class AcceptTask(Command[CommandOutcome], name="accept_task"):
     """Accept one version of a task's work. It merges nothing."""
 
@@ -16,14 +14,12 @@ class AcceptTask(Command[CommandOutcome], name="accept_task"):
     """The `GitStatus.work_version` of what the user has seen."""
 
 
-@frozen
 class RejectTask(Command[CommandOutcome], name="reject_task"):
     """Reject a task's work, and end its agent if that has not finished. It deletes nothing."""
 
     agent: str
 
 
-@frozen
 class ReopenTask(Command[CommandOutcome], name="reopen_task"):
     """Take back the acceptance or the rejection of a task."""
 
@@ -31,7 +27,6 @@ class ReopenTask(Command[CommandOutcome], name="reopen_task"):
 
 
 @json_keys(message="sentence")
-@frozen
 class UnblockResult(ResultWithErrorField):
     """What was done for a task that could not land, or else the prompt that the caller is to send."""
 
@@ -40,14 +35,12 @@ class UnblockResult(ResultWithErrorField):
     error: str = ""
 
 
-@frozen
 class UnblockTask(UsesCallerEnvironment, Command[UnblockResult], name="unblock_task", access=USER_ONLY, if_refused=""):
     """Move a task off rejected work, bring its folder back, or work out what its agent must do before it can land."""
 
     agent: str
 
 
-@frozen
 class FollowTasks(UsesCallerEnvironment, Command[UnblockResult], name="follow_tasks", access=USER_ONLY, if_refused=""):
     """Let a task go on from the work of others. The result has the prompt that tells its agent."""
 

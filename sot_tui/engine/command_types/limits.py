@@ -1,11 +1,9 @@
 """Commands for agents that were stopped by a usage limit, a reboot or a kill."""
 
 from sot_tui.engine.command_types.command import READS, USER_ONLY, Command, CommandOutcome, ResultWithErrorField
-from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.engine.command_types.terminals import UsesCallerEnvironment
 
 
-@frozen
 class ContinueStoppedAgents(
     UsesCallerEnvironment,
     Command[CommandOutcome],
@@ -26,7 +24,6 @@ class ContinueStoppedAgents(
     """Continue agents whose limit still applies when it resets."""
 
 
-@frozen
 class ChangeAccount(
     UsesCallerEnvironment,
     Command[CommandOutcome],
@@ -40,7 +37,6 @@ class ChangeAccount(
     account: str
 
 
-@frozen
 class HandOverPlan(ResultWithErrorField):
     """Who could take over a terminal's work, and the first prompt that is proposed for them."""
 
@@ -52,14 +48,12 @@ class HandOverPlan(ResultWithErrorField):
     error: str = ""
 
 
-@frozen
 class PlanHandOver(UsesCallerEnvironment, Command[HandOverPlan], name="plan_hand_over", access=READS):
     """Return the agents that can take over a terminal's work, and a first prompt for them."""
 
     row: str
 
 
-@frozen
 class HandOverWork(
     UsesCallerEnvironment, Command[CommandOutcome], name="hand_over", access=USER_ONLY, if_refused="nothing was changed"
 ):

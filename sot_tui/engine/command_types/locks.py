@@ -7,12 +7,10 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.base.json_values import json_keys
 from sot_tui.comm.lock_inspection import RegistryLockReclaimMarkers
 from sot_tui.engine.command_types.command import READS, WRITES, Command, CommandOutcome, CommandResult
-from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.fleet.proc_locks import InboxLockScan
 from sot_tui.fleet.values.registry_lock import RegistryLockState
 
 
-@frozen
 class InspectRegistryLock(Command[RegistryLockState], name="look_at_lock", access=READS):
     """Inspect the registry lock without taking it."""
 
@@ -24,7 +22,6 @@ class InspectRegistryLock(Command[RegistryLockState], name="look_at_lock", acces
         raise RefusedError(reason)
 
 
-@frozen
 class RegistryAndInboxLockStates(CommandResult):
     """The state of the registry lock and of every inbox lock."""
 
@@ -33,7 +30,6 @@ class RegistryAndInboxLockStates(CommandResult):
     inboxes: InboxLockScan
 
 
-@frozen
 class InspectAllLocks(Command[RegistryAndInboxLockStates], name="look_at_locks", access=READS):
     """Return the state of the registry lock and the inbox locks, without taking any of them.
 
@@ -42,7 +38,6 @@ class InspectAllLocks(Command[RegistryAndInboxLockStates], name="look_at_locks",
 
 
 @json_keys(paused="rest")
-@frozen
 class PauseRegistryWrites(Command[CommandOutcome], name="rest_writes", access=WRITES):
     """Pause the engine's own registry writes while a lock recovery dialog is open, or resume them.
 
@@ -75,7 +70,6 @@ class LockRecoveryStatus(Enum):
 
 
 @json_keys(message="sentence", outcome="what")
-@frozen
 class LockRecoveryResult(CommandResult):
     """The result of `ClearStaleRegistryLock`, with a one-line message."""
 
@@ -87,7 +81,6 @@ class LockRecoveryResult(CommandResult):
         return cls(LockRecoveryStatus.REFUSED, reason)
 
 
-@frozen
 class ClearStaleRegistryLock(
     Command[LockRecoveryResult], name="recover", access=WRITES, if_refused="the lock was left as it is"
 ):

@@ -1,12 +1,10 @@
 """Commands that set up the engine's machine: agents' hooks, push notifications, and a project's worktrees."""
 
 from sot_tui.engine.command_types.command import READS, USER_ONLY, Command, CommandOutcome, ResultWithErrorField
-from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.engine.command_types.terminals import UsesCallerEnvironment
 from sot_tui.git.working_copy.values import ProjectQuestion, ProjectRecipe
 
 
-@frozen
 class HookSetupPreview(ResultWithErrorField):
     """A summary of the changes that `sot-tui setup` would make, for the user to confirm."""
 
@@ -18,19 +16,16 @@ class HookSetupPreview(ResultWithErrorField):
     error: str = ""
 
 
-@frozen
 class PreviewHookSetup(UsesCallerEnvironment, Command[HookSetupPreview], name="preview_hook_setup", access=READS):
     """Return what `sot-tui setup` would change."""
 
 
-@frozen
 class ApplyHookSetup(UsesCallerEnvironment, Command[CommandOutcome], name="apply_hook_setup", access=USER_ONLY):
     """Install hooks as `sot-tui setup` does. Refused if the changes differ from the summary that the user confirmed."""
 
     confirmed: tuple[tuple[str, str], ...]
 
 
-@frozen
 class PushSetupPreview(ResultWithErrorField):
     """The current push notification settings, and the changes that saving a push address would make."""
 
@@ -43,12 +38,10 @@ class PushSetupPreview(ResultWithErrorField):
     error: str = ""
 
 
-@frozen
 class PreviewPushSetup(UsesCallerEnvironment, Command[PushSetupPreview], name="preview_push_setup", access=READS):
     """Return the push notification address that is saved now, and the changes that `ApplyPushSetup` would make."""
 
 
-@frozen
 class ApplyPushSetup(UsesCallerEnvironment, Command[CommandOutcome], name="apply_push_setup", access=USER_ONLY):
     """Save the address for push notifications, install the agent hooks that they need, and send a test notification."""
 
@@ -57,7 +50,6 @@ class ApplyPushSetup(UsesCallerEnvironment, Command[CommandOutcome], name="apply
     """`agents_without_hooks` as the user saw it. If that has changed, nothing is done."""
 
 
-@frozen
 class ProjectQuestionResult(ResultWithErrorField):
     """A project's settings and proposals for the user to confirm, and the state of its check's first trial."""
 
@@ -68,7 +60,6 @@ class ProjectQuestionResult(ResultWithErrorField):
     trial: CommandOutcome | None = None
 
 
-@frozen
 class ReadProjectQuestion(Command[ProjectQuestionResult], name="read_project_settings", access=READS):
     """Return what a project copies into its worktrees and its commands, with proposals for what is not set."""
 
@@ -77,7 +68,6 @@ class ReadProjectQuestion(Command[ProjectQuestionResult], name="read_project_set
     """Propose nothing if the user has answered before."""
 
 
-@frozen
 class AnswerProjectQuestion(Command[CommandOutcome], name="save_project_settings", if_refused="nothing was saved"):
     """Store a project's settings and approve its commands. Without an answer, store that the user declined."""
 

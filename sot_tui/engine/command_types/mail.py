@@ -1,12 +1,12 @@
 """Commands for messages and drafts."""
 
 import re
-from dataclasses import dataclass
 from enum import Enum
 from typing import Self
 
 from sot_tui.base.clock import parse_timestamp
 from sot_tui.base.json_values import json_keys
+from sot_tui.base.records import Record
 from sot_tui.comm import threads
 from sot_tui.engine.command_types.command import (
     READS,
@@ -16,12 +16,10 @@ from sot_tui.engine.command_types.command import (
     CommandResult,
     ResultWithErrorField,
 )
-from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.fleet.planned.conditions import StartCondition
 lazy from sot_tui.comm import questions
 
 
-@frozen
 class SendMessage(Command[CommandOutcome], name="send", access=WRITES, if_refused="nothing was sent"):
     """Send a message from the user's address. The result's text is a status line such as `filed -> @name`."""
 
@@ -60,8 +58,7 @@ class YesNoUnknown(Enum):
 
 
 @json_keys(was_woken="rung")
-@dataclass(frozen=True, slots=True)
-class InboxMessage:
+class InboxMessage(Record):
     """One complete line of an inbox. All of its text is untrusted."""
 
     line: int
@@ -126,7 +123,6 @@ BODY_CHARS = 100_000
 
 
 @json_keys(error="fault", messages="letters")
-@frozen
 class MessagePage(CommandResult):
     """Some lines of one inbox, oldest first."""
 
@@ -146,7 +142,6 @@ class MessagePage(CommandResult):
     """Line numbers of messages to the user that an earlier poll listed and that are still unopened, oldest first."""
 
 
-@frozen
 class ReadInbox(Command[MessagePage], name="open_mail", access=READS):
     """Return a page of an inbox's messages, without marking any as read.
 
@@ -164,7 +159,6 @@ class ReadInbox(Command[MessagePage], name="open_mail", access=READS):
         return MessagePage(self.handle, error=reason)
 
 
-@frozen
 class MessageBody(ResultWithErrorField):
     """The text of one message, or the error that prevented reading it."""
 
@@ -177,7 +171,6 @@ class MessageBody(ResultWithErrorField):
 
 
 @json_keys(message="letter")
-@frozen
 class ReadMessage(Command[MessageBody], name="read_letter", access=READS):
     """Return the text of a message that was truncated in its inbox page."""
 
@@ -185,7 +178,6 @@ class ReadMessage(Command[MessageBody], name="read_letter", access=READS):
 
 
 @json_keys(message="letter")
-@frozen
 class MarkMessageOpened(Command[CommandOutcome], name="mark_opened", access=WRITES):
     """Record in sot-tui's state directory that the user has opened this message."""
 
@@ -203,8 +195,7 @@ MAX_THREADS = 2000
 """The most threads that a screen lists for one machine."""
 
 
-@frozen
-class ThreadSummary:
+class ThreadSummary(Record):
     thread: threads.ThreadId
     latest: InboxMessage
     """Its text may be no more than its preview."""
@@ -214,7 +205,6 @@ class ThreadSummary:
     """Whether it has anything that the user was not shown, even if that does not count, such as a broadcast."""
 
 
-@frozen
 class ThreadList(ResultWithErrorField):
     """The threads with unread messages for the user, and then the others, each newest first."""
 
@@ -227,7 +217,6 @@ class ThreadList(ResultWithErrorField):
     """As in `CommandOutcome`."""
 
 
-@frozen
 class ListThreads(Command[ThreadList], name="list_threads", access=READS):
     party: str = ""
     """If set, only the threads in which this address has sent or received something."""
@@ -241,7 +230,6 @@ class ThreadStart(Enum):
     """The first message that the user has not been shown, or else the last."""
 
 
-@frozen
 class ThreadPage(ResultWithErrorField):
     """A part of a thread, oldest first. `opened` is false only for a message to the user that is new to them."""
 
@@ -256,7 +244,6 @@ class ThreadPage(ResultWithErrorField):
     """As in `CommandOutcome`."""
 
 
-@frozen
 class ReadThread(Command[ThreadPage], name="read_thread", access=READS):
     """Return the message `around`, or else the one at `start`, with up to `reach` messages on each side."""
 
@@ -266,15 +253,13 @@ class ReadThread(Command[ThreadPage], name="read_thread", access=READS):
     reach: int = 40
 
 
-@frozen
 class MarkMessagesShown(Command[CommandOutcome], name="mark_shown", access=WRITES):
     """Record that the user has seen these messages of theirs, and move their cursor as far as all lines were shown."""
 
     messages: tuple[InboxMessage, ...]
 
 
-@frozen
-class MailSearchPosition:
+class MailSearchPosition(Record):
     """Where a mail search continues: the inboxes still to search, and an offset in the first of them."""
 
     left: tuple[str, ...]
@@ -287,7 +272,6 @@ class MailSearchPosition:
 
 
 @json_keys(messages="letters")
-@frozen
 class MailSearchResult(CommandResult):
     """The messages that one `SearchMail` call found, newest first within each inbox."""
 
@@ -303,7 +287,6 @@ class MailSearchResult(CommandResult):
 
 
 @json_keys(position="spot")
-@frozen
 class SearchMail(Command[MailSearchResult], name="search", access=READS):
     """Search the next part of all inboxes. To continue, pass `MailSearchResult.next`. Nothing is marked as read."""
 
@@ -317,7 +300,6 @@ class SearchMail(Command[MailSearchResult], name="search", access=READS):
 
 
 @json_keys(succeeded="good", message="sentence")
-@frozen
 class BroadcastResult(CommandResult):
     """Whom a broadcast has reached. `succeeded` means that every recipient has a copy."""
 
@@ -332,7 +314,6 @@ class BroadcastResult(CommandResult):
     """How many handles have a copy now."""
 
 
-@frozen
 class SendBroadcast(Command[BroadcastResult], name="broadcast", access=WRITES, if_refused="nothing was sent"):
     """Send a copy of a message from the user to every other address."""
 
@@ -345,8 +326,7 @@ class SendBroadcast(Command[BroadcastResult], name="broadcast", access=WRITES, i
         return BroadcastResult(succeeded=False, message=f"FAILED -> --broadcast: {reason}", left=self.only)
 
 
-@frozen
-class SavedDraft:
+class SavedDraft(Record):
     """An unsent message, as stored in sot-tui's state directory."""
 
     slot: str
@@ -370,7 +350,6 @@ class SavedDraft:
 
 
 @json_keys(errors="faults")
-@frozen
 class SavedDraftList(CommandResult):
     """All saved drafts, oldest first."""
 
@@ -383,24 +362,20 @@ class SavedDraftList(CommandResult):
         return cls(errors=(reason,))
 
 
-@frozen
 class LoadDrafts(Command[SavedDraftList], name="load_drafts", access=READS):
     """Return the saved drafts."""
 
 
-@frozen
 class SaveDraft(Command[CommandOutcome], name="keep_draft", access=WRITES):
     """Save an unsent message as a draft, replacing any earlier draft with the same `slot` key."""
 
     draft: SavedDraft
 
 
-@frozen
 class DeleteDraft(Command[CommandOutcome], name="drop_draft", access=WRITES):
     slot: str
 
 
-@frozen
 class EditorTempFile(ResultWithErrorField):
     """The path of a private file in which the user can edit text with an external editor, or an error."""
 
@@ -410,7 +385,6 @@ class EditorTempFile(ResultWithErrorField):
 
 
 @json_keys(message="letter")
-@frozen
 class CreateTempFileForEditor(Command[EditorTempFile], name="lay_out", access=WRITES, if_refused="no file was made"):
     """Write `text`, or the full text of an inbox message, to a private file that the user can open in an editor."""
 
@@ -419,14 +393,12 @@ class CreateTempFileForEditor(Command[EditorTempFile], name="lay_out", access=WR
 
 
 @json_keys(path="sheet")
-@frozen
 class ReadAndDeleteEditorFile(Command[MessageBody], name="take_up", access=WRITES, if_refused=""):
     """Read the file that an editor has saved, and remove it."""
 
     path: EditorTempFile
 
 
-@frozen
 class MarkMessageBatchRead(Command[CommandOutcome], name="listed", access=WRITES):
     """Mark a batch of messages that `ReadInbox` returned as read.
 

@@ -1,13 +1,12 @@
 """Commands that plan, queue, cancel and undo merges. All text in their results is untrusted."""
 
+from sot_tui.base.records import Record
 from sot_tui.engine.command_types.command import READS, USER_ONLY, Command, CommandOutcome, ResultWithErrorField
-from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.engine.command_types.terminals import UsesCallerEnvironment
 from sot_tui.git.merges.pending.expectation import LandingForecast
 
 
-@frozen
-class UserConfirmedMergePlan:
+class UserConfirmedMergePlan(Record):
     """The details of a merge, such as its branch and target, that the user saw and confirmed.
 
     The merge is refused if any of them has changed by the time it runs.
@@ -38,8 +37,7 @@ class UserConfirmedMergePlan:
     agent_folder: str = ""
 
 
-@frozen
-class UncommittedFile:
+class UncommittedFile(Record):
     """A file of the main checkout that could be committed."""
 
     name: str
@@ -52,8 +50,7 @@ class UncommittedFile:
     """The ids of the agents that are known to have edited it. Others may have done so too."""
 
 
-@frozen
-class UserMergeOptions:
+class UserMergeOptions(Record):
     """How the user wants one branch merged."""
 
     method: str
@@ -67,8 +64,7 @@ class UserMergeOptions:
     """The plan said that the worktree would be removed. Otherwise it stays, even if it could go by then."""
 
 
-@frozen
-class MergeDigest:
+class MergeDigest(Record):
     """What a dialog needs to summarise a plan. The numbers are positions in the plan's `facts`."""
 
     added: tuple[str, str] | None = None
@@ -85,8 +81,7 @@ class MergeDigest:
 _NO_DIGEST = MergeDigest()
 
 
-@frozen
-class MergeVariantPreview:
+class MergeVariantPreview(Record):
     """A preview of a merge with one combination of the user's options.
 
     The options are the merge method, whether to clean up afterwards, and whether to commit uncommitted work first.
@@ -110,8 +105,7 @@ class MergeVariantPreview:
     """The words that the merge adds to those of the commits. The dialog must show all of them."""
 
 
-@frozen
-class MethodForecast:
+class MethodForecast(Record):
     """What becomes of one branch if all of a landing use one method."""
 
     method: str
@@ -119,8 +113,7 @@ class MethodForecast:
     forecast_if_committed: LandingForecast
 
 
-@frozen
-class MergePreview:
+class MergePreview(Record):
     """What merging one agent's branch would do under each combination of options, or why it cannot be merged."""
 
     agent: str
@@ -180,7 +173,6 @@ class MergePreview:
     """Whether this is a main checkout with uncommitted files that the user has not left out."""
 
 
-@frozen
 class MergePreviews(ResultWithErrorField):
     """The merge previews for several agents' branches, in the order in which the branches would be merged."""
 
@@ -188,7 +180,6 @@ class MergePreviews(ResultWithErrorField):
     error: str = ""
 
 
-@frozen
 class PreviewMerges(UsesCallerEnvironment, Command[MergePreviews], name="plan_merges", access=USER_ONLY, if_refused=""):
     """Work out what landing these agents' branches together would do. No file or branch changes."""
 
@@ -204,15 +195,13 @@ class PreviewMerges(UsesCallerEnvironment, Command[MergePreviews], name="plan_me
     """Plan a combined pull request, whose method is `pr`, in place of a local landing."""
 
 
-@frozen
-class ConfirmedMergeRequest:
+class ConfirmedMergeRequest(Record):
     """One confirmed merge: the plan that was shown, and the user's choices."""
 
     shown: UserConfirmedMergePlan
     choices: UserMergeOptions
 
 
-@frozen
 class QueueMerges(UsesCallerEnvironment, Command[CommandOutcome], name="queue_merges", if_refused="nothing was merged"):
     """Add confirmed merges to the queue, and return once they are stored. `Fleet.merges` shows their progress."""
 
@@ -221,14 +210,12 @@ class QueueMerges(UsesCallerEnvironment, Command[CommandOutcome], name="queue_me
     requests: tuple[ConfirmedMergeRequest, ...]
 
 
-@frozen
 class CancelMerges(Command[CommandOutcome], name="cancel_merges", access=USER_ONLY, if_refused="nothing was cancelled"):
     """Cancel waiting merges and stop running ones. A merge that is already updating its target branch is completed."""
 
     ids: tuple[str, ...]
 
 
-@frozen
 class RememberLeftOutFiles(Command[CommandOutcome], name="leave_out_files", access=USER_ONLY):
     """Replace the list of a main checkout's files that later plans leave out, unless the user chooses them."""
 
@@ -236,7 +223,6 @@ class RememberLeftOutFiles(Command[CommandOutcome], name="leave_out_files", acce
     files: tuple[str, ...]
 
 
-@frozen
 class DismissFinishedMerge(Command[CommandOutcome], name="dismiss_merge", access=USER_ONLY):
     """Remove a finished merge from the merge queue that the dashboard shows."""
 
@@ -245,7 +231,6 @@ class DismissFinishedMerge(Command[CommandOutcome], name="dismiss_merge", access
     """Keep it listed instead, as a failure that its agent has been asked to fix."""
 
 
-@frozen
 class MergeOutputTail(ResultWithErrorField):
     """The last part of the output of a merge's git hooks, set-up command and check command."""
 
@@ -260,15 +245,13 @@ class MergeOutputTail(ResultWithErrorField):
     is_conflict: bool = False
 
 
-@frozen
 class ReadMergeOutput(Command[MergeOutputTail], name="read_merge_output", access=READS):
     """Return the output of a running or finished merge."""
 
     id: str
 
 
-@frozen
-class TaskToSendBack:
+class TaskToSendBack(Record):
     """One task that did not land, and what to tell its agent."""
 
     agent: str
@@ -277,7 +260,6 @@ class TaskToSendBack:
     is_conflict: bool = False
 
 
-@frozen
 class SendBackTasks(Command[CommandOutcome], name="send_back", if_refused="nothing was sent"):
     """Prompt the agents of tasks that did not land. Those that change the same files build on one another."""
 
@@ -288,7 +270,6 @@ class SendBackTasks(Command[CommandOutcome], name="send_back", if_refused="nothi
     """How they are to be merged; by default as in their last merge."""
 
 
-@frozen
 class MergeUndoPreview(ResultWithErrorField):
     """A description of what undoing the last merge would do. If it cannot be undone, `error` holds the reason."""
 
@@ -301,7 +282,6 @@ class MergeUndoPreview(ResultWithErrorField):
     button: str = "Undo"
 
 
-@frozen
 class PlanMergeUndo(UsesCallerEnvironment, Command[MergeUndoPreview], name="plan_merge_undo", if_refused=""):
     """Work out whether the last merge in a folder's repository can be undone. No file or branch changes.
 
@@ -311,7 +291,6 @@ class PlanMergeUndo(UsesCallerEnvironment, Command[MergeUndoPreview], name="plan
     folder: str
 
 
-@frozen
 class UndoMerge(UsesCallerEnvironment, Command[CommandOutcome], name="undo_merge", if_refused="nothing was undone"):
     """Undo a repository's last merge.
 
@@ -325,7 +304,6 @@ class UndoMerge(UsesCallerEnvironment, Command[CommandOutcome], name="undo_merge
     """In a server's copy: the project's own machine has undone this landing."""
 
 
-@frozen
 class DiscardPreview(ResultWithErrorField):
     """Whether a worktree can be discarded, and which files would be lost with it."""
 
@@ -336,7 +314,6 @@ class DiscardPreview(ResultWithErrorField):
     error: str = ""
 
 
-@frozen
 class PlanDiscard(Command[DiscardPreview], name="plan_discard", access=READS):
     """Work out whether a worktree could be discarded once its agent and these terminals are removed."""
 
@@ -345,7 +322,6 @@ class PlanDiscard(Command[DiscardPreview], name="plan_discard", access=READS):
     rows: tuple[str, ...] = ()
 
 
-@frozen
 class DiscardWorktree(
     UsesCallerEnvironment, Command[CommandOutcome], name="discard_worktree", if_refused="nothing was discarded"
 ):

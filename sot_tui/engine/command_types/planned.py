@@ -5,7 +5,6 @@ from typing import Self
 from sot_tui.agents import catalog
 from sot_tui.base.json_values import json_keys
 from sot_tui.engine.command_types.command import READS, Command, CommandOutcome, CommandResult
-from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.engine.command_types.terminals import UsesCallerEnvironment
 from sot_tui.fleet.planned.agents import TaskAgent
 from sot_tui.fleet.planned.conditions import NOW, StartCondition
@@ -16,7 +15,6 @@ from sot_tui.fleet.planned.warnings.values import PlanWarning
 
 
 @json_keys(succeeded="good", message="sentence")
-@frozen
 class TaskPlan(CommandResult):
     """The tasks that were planned or previewed, with any warnings. `succeeded` is False if they were refused."""
 
@@ -55,7 +53,6 @@ class TaskPlan(CommandResult):
         return cls(succeeded=False, message=reason)
 
 
-@frozen
 class PlanTasks(UsesCallerEnvironment, Command[TaskPlan], name="plan_tasks", if_refused="nothing was planned"):
     """Store tasks that start when a condition holds: all of them, or none. With `preview`, only return the plan."""
 
@@ -114,14 +111,12 @@ class PlanTasks(UsesCallerEnvironment, Command[TaskPlan], name="plan_tasks", if_
     """Store no sandboxed task until it is known whether its base passes confined."""
 
 
-@frozen
 class DeclineProposal(Command[CommandOutcome], name="decline_proposal", if_refused=""):
     """Close an agent's open proposal, and tell it."""
 
     id: str
 
 
-@frozen
 class TrialCount(CommandResult):
     running: int | None = None
     """None if it is unknown."""
@@ -132,14 +127,12 @@ class TrialCount(CommandResult):
         return cls(error=reason)
 
 
-@frozen
 class CountTrials(Command[TrialCount], name="count_trials", access=READS):
     """Count the trials of a project's base and agents that have no result yet. It is far cheaper than a preview."""
 
     project: str
 
 
-@frozen
 class ChangeTask(Command[CommandOutcome], name="change_task", if_refused="nothing was changed"):
     """Change a planned task's text, condition or place. One that could not start is tried again."""
 
@@ -150,7 +143,6 @@ class ChangeTask(Command[CommandOutcome], name="change_task", if_refused="nothin
     """How many places to move it down the list; negative for up."""
 
 
-@frozen
 class CancelTask(Command[CommandOutcome], name="cancel_task", if_refused="nothing was cancelled"):
     """Remove a task that has not started. Its followers are held."""
 
@@ -159,7 +151,6 @@ class CancelTask(Command[CommandOutcome], name="cancel_task", if_refused="nothin
     """Also remove the other tasks of its list that have not started."""
 
 
-@frozen
 class EnterTask(Command[CommandOutcome], name="enter_task"):
     """Keep a planned task's agent running, as the user enters its terminal. Resume it if it was stopped as finished."""
 

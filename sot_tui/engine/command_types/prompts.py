@@ -1,10 +1,10 @@
 """Commands that complete a prompt, attach files to it, give it to an agent, and manage the agent's queue."""
 
-from dataclasses import field
 from typing import Self
 
 from sot_tui.agents.prompts.attachments import AttachmentPart
-from sot_tui.base.json_values import OMITTED_IF_EMPTY, json_keys
+from sot_tui.base.json_values import json_keys
+from sot_tui.base.records import Record
 from sot_tui.engine.command_types.command import (
     READS,
     USER_ONLY,
@@ -14,7 +14,6 @@ from sot_tui.engine.command_types.command import (
     CommandResult,
     ResultWithErrorField,
 )
-from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.fleet.planned.conditions import NOW, StartCondition
 from sot_tui.fleet.planned.values import PROMPT_CHARS as PROMPT_CHARS  # noqa: PLC0414
 
@@ -23,7 +22,6 @@ UNSENT_PROMPT = "unsent-prompt:"
 
 
 @json_keys(succeeded="good", message="sentence")
-@frozen
 class SendPromptResult(CommandResult):
     """The result of `SendPrompt`. On success, the prompt was delivered or safely queued."""
 
@@ -31,8 +29,10 @@ class SendPromptResult(CommandResult):
     message: str = ""
     id: str = ""
     delivered: bool = False
-    code: str = field(default="", metadata=OMITTED_IF_EMPTY)
-    refusal: str = field(default="", metadata=OMITTED_IF_EMPTY)
+    code: str = ""
+    refusal: str = ""
+
+    OMITTED_IF_EMPTY = ("code", "refusal")
 
     @property
     def reason(self) -> str:
@@ -44,7 +44,6 @@ class SendPromptResult(CommandResult):
         return cls(succeeded=False, message=reason)
 
 
-@frozen
 class SendPrompt(Command[SendPromptResult], name="send_prompt", access=USER_ONLY):
     """Add a prompt to an agent's queue. An idle agent gets it at once."""
 
@@ -64,7 +63,6 @@ class SendPrompt(Command[SendPromptResult], name="send_prompt", access=USER_ONLY
         return SendPromptResult(succeeded=False, message=f"Not sent: {reason}", refusal=reason)
 
 
-@frozen
 class EditPrompt(Command[CommandOutcome], name="edit_prompt", access=USER_ONLY):
     """Replace the text of a queued prompt. Refused once delivery has begun."""
 
@@ -72,7 +70,6 @@ class EditPrompt(Command[CommandOutcome], name="edit_prompt", access=USER_ONLY):
     text: str
 
 
-@frozen
 class ReorderQueuedPrompt(Command[CommandOutcome], name="move_prompt", access=USER_ONLY):
     """Move a queued prompt within its queue."""
 
@@ -81,7 +78,6 @@ class ReorderQueuedPrompt(Command[CommandOutcome], name="move_prompt", access=US
     """The new index in the queue, starting at 0."""
 
 
-@frozen
 class ReschedulePrompt(Command[CommandOutcome], name="reschedule_prompt", access=USER_ONLY):
     """Change what a queued prompt waits for. Without `when`, it is sent next, despite a pause or a usage limit."""
 
@@ -89,14 +85,12 @@ class ReschedulePrompt(Command[CommandOutcome], name="reschedule_prompt", access
     when: StartCondition = NOW
 
 
-@frozen
 class RemovePrompt(Command[CommandOutcome], name="remove_prompt", access=USER_ONLY):
     """Delete a queued prompt. Refused once delivery has begun."""
 
     id: str
 
 
-@frozen
 class SetPromptQueuePaused(Command[CommandOutcome], name="pause_queue", access=USER_ONLY):
     """Pause an agent's prompt queue, or resume it regardless of why it was paused."""
 
@@ -104,15 +98,13 @@ class SetPromptQueuePaused(Command[CommandOutcome], name="pause_queue", access=U
     paused: bool = True
 
 
-@frozen
 class InterruptTurn(Command[CommandOutcome], name="interrupt_turn", access=USER_ONLY):
     """Stop an agent's turn as Esc does, and pause its queue until the user resumes it."""
 
     to: str
 
 
-@frozen
-class PromptTarget:
+class PromptTarget(Record):
     """Whom a text is for: a listed agent, or one that is yet to start."""
 
     to: str = ""
@@ -121,8 +113,7 @@ class PromptTarget:
     folder: str = ""
 
 
-@frozen
-class Completion:
+class Completion(Record):
     """One suggestion for the word being typed in a prompt. Its strings come from outside, and are untrusted."""
 
     text: str
@@ -132,13 +123,11 @@ class Completion:
     """Shown instead of a long `text`."""
 
 
-@frozen
 class Completions(ResultWithErrorField):
     items: tuple[Completion, ...] = ()
     error: str = ""
 
 
-@frozen
 class CompleteWord(Command[Completions], name="complete_word", access=READS):
     """Return the files for `@word`, the commands and skills for `/word`, or the issue for `#123`."""
 
@@ -147,7 +136,6 @@ class CompleteWord(Command[Completions], name="complete_word", access=READS):
 
 
 @json_keys(succeeded="good", message="sentence")
-@frozen
 class AttachmentReport(CommandResult):
     """What would become of a prompt's attachments and mentions if it were sent to its agent now."""
 
@@ -166,7 +154,6 @@ class AttachmentReport(CommandResult):
         return cls(succeeded=False, message=reason)
 
 
-@frozen
 class CheckAttachments(Command[AttachmentReport], name="check_attachments", access=READS):
     """Say what would become of a prompt's attachments and mentions."""
 
@@ -174,7 +161,6 @@ class CheckAttachments(Command[AttachmentReport], name="check_attachments", acce
     text: str
 
 
-@frozen
 class UploadAttachment(Command[CommandOutcome], name="upload_attachment", access=WRITES, if_refused=""):
     """Store one piece of an attached file. The pieces go in order, before the prompt or task that names the file."""
 

@@ -4,12 +4,11 @@ These commands can be slow, as they wait for the network and for the project's c
 background job and returns at once. The caller then repeats `WaitForPullRequestJob` until the job is done.
 """
 
-from dataclasses import field
 from typing import Self
 
-from sot_tui.base.json_values import OMITTED_IF_EMPTY, json_keys
+from sot_tui.base.json_values import json_keys
+from sot_tui.base.records import Record
 from sot_tui.engine.command_types.command import USER_ONLY, WRITES, Command, CommandOutcome, CommandResult
-from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.engine.command_types.terminals import UsesCallerEnvironment
 
 NO_GITHUB_REMOTE = "no_github_remote"
@@ -19,8 +18,7 @@ MAX_PLAN_LINES = 1000
 """The longest plan that the dashboard accepts. A plan is never shortened, because it must list every commit."""
 
 
-@frozen
-class PullRequestPreview:
+class PullRequestPreview(Record):
     """The next step for a pull request (open, update, merge or clean up), for display. All of its text is untrusted."""
 
     fingerprint: str
@@ -44,8 +42,7 @@ class PullRequestPreview:
     """How many lines at the start of `body` come from the conversation."""
 
 
-@frozen
-class PullRequestFeedbackPreview:
+class PullRequestFeedbackPreview(Record):
     """A prompt that quotes a pull request's feedback, for the user to read before it is sent."""
 
     number: int
@@ -55,7 +52,6 @@ class PullRequestFeedbackPreview:
 
 
 @json_keys(succeeded="good", message="sentence")
-@frozen
 class PullRequestJobProgress(CommandResult):
     """The progress of a background pull request command, and its result once it is done."""
 
@@ -69,7 +65,9 @@ class PullRequestJobProgress(CommandResult):
     fix_prompt: str = ""
     plan: PullRequestPreview | None = None
     feedback: PullRequestFeedbackPreview | None = None
-    cause: str = field(default="", metadata=OMITTED_IF_EMPTY)
+    cause: str = ""
+
+    OMITTED_IF_EMPTY = ("cause",)
 
     @property
     def is_not_on_github(self) -> bool:
@@ -80,7 +78,6 @@ class PullRequestJobProgress(CommandResult):
         return cls(done=True, succeeded=False, message=reason)
 
 
-@frozen
 class PlanNextPullRequestStep(
     UsesCallerEnvironment, Command[PullRequestJobProgress], name="plan_pull_request", access=USER_ONLY
 ):
@@ -91,7 +88,6 @@ class PlanNextPullRequestStep(
     """The base branch, if not the recorded one."""
 
 
-@frozen
 class RunPlannedPullRequestStep(
     UsesCallerEnvironment, Command[PullRequestJobProgress], name="run_pull_request_step", access=USER_ONLY
 ):
@@ -110,7 +106,6 @@ class RunPlannedPullRequestStep(
     clean: bool = True
 
 
-@frozen
 class ReadPullRequestFeedback(
     UsesCallerEnvironment, Command[PullRequestJobProgress], name="read_pull_request_feedback", access=USER_ONLY
 ):
@@ -119,14 +114,12 @@ class ReadPullRequestFeedback(
     agent: str
 
 
-@frozen
 class WaitForPullRequestJob(Command[PullRequestJobProgress], name="wait_for_pull_request_job", access=WRITES):
     """Wait until a background pull request job makes progress, or for a few seconds, and return its progress."""
 
     id: str
 
 
-@frozen
 class CancelPullRequestJob(Command[CommandOutcome], name="cancel_pull_request_job", access=WRITES):
     """Cancel a background pull request job while it runs the project's check command.
 
@@ -136,7 +129,6 @@ class CancelPullRequestJob(Command[CommandOutcome], name="cancel_pull_request_jo
     id: str
 
 
-@frozen
 class MarkPullRequestFeedbackHandled(Command[CommandOutcome], name="mark_feedback_handled", access=WRITES):
     """Mark these items of a pull request's feedback as handled, so that they no longer ask for the user's attention."""
 

@@ -1,20 +1,17 @@
 """Commands for reading an agent's changes, and for storing the user's review of them."""
 
 from sot_tui.engine.command_types.command import READS, USER_ONLY, WRITES, Command, CommandOutcome, ResultWithErrorField
-from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.engine.command_types.terminals import UsesCallerEnvironment
 from sot_tui.git.reviews.values import DiffRange, ReviewComment, ReviewDiff, ReviewedVersion
 from sot_tui.git.status import GitStatus
 
 
-@frozen
 class RefreshGitStatus(Command[CommandOutcome], name="refresh_git_status", access=READS):
     """Refresh the git status of `folder` ahead of all other folders. Sent for the agent that the user has selected."""
 
     folder: str
 
 
-@frozen
 class SavedCodeReview(ResultWithErrorField):
     """The user's comments and "viewed" marks in the code review of one folder."""
 
@@ -27,14 +24,12 @@ class SavedCodeReview(ResultWithErrorField):
     """Why some or all comments could not be read."""
 
 
-@frozen
 class LoadReview(Command[SavedCodeReview], name="load_review", access=READS):
     """Return the user's comments and "viewed" marks in a folder's code review."""
 
     folder: str
 
 
-@frozen
 class DiffResult(ResultWithErrorField):
     """The result of `ReadDiff`: a folder's git status and the requested diff."""
 
@@ -46,7 +41,6 @@ class DiffResult(ResultWithErrorField):
     error: str = ""
 
 
-@frozen
 class ReadDiff(Command[DiffResult], name="read_diff", access=READS):
     """Return the diff between a folder's working files and the earlier version that `range` selects."""
 
@@ -60,7 +54,6 @@ class ReadDiff(Command[DiffResult], name="read_diff", access=READS):
     """The `status.version` of the diff that the caller has. If that is still current, it is not sent again."""
 
 
-@frozen
 class FileLinesResult(ResultWithErrorField):
     """Consecutive lines of a file. Invalid bytes are escaped as lone surrogates."""
 
@@ -68,7 +61,6 @@ class FileLinesResult(ResultWithErrorField):
     error: str = ""
 
 
-@frozen
 class ReadFileLinesForDiff(Command[FileLinesResult], name="read_file_lines", access=READS):
     """Return a range of lines from one version of a file, identified by its git blob id, for the diff view."""
 
@@ -81,7 +73,6 @@ class ReadFileLinesForDiff(Command[FileLinesResult], name="read_file_lines", acc
     """0 means all up to the end of the file."""
 
 
-@frozen
 class SaveReviewComment(Command[CommandOutcome], name="save_review_comment", access=WRITES):
     """Add or replace a review comment, or delete it if its text is empty."""
 
@@ -89,7 +80,6 @@ class SaveReviewComment(Command[CommandOutcome], name="save_review_comment", acc
     comment: ReviewComment
 
 
-@frozen
 class MarkChangesReviewed(Command[CommandOutcome], name="mark_changes_seen", access=WRITES):
     """Record which version of a folder's files the user has reviewed. `LoadReview` returns it as `seen`."""
 
@@ -97,7 +87,6 @@ class MarkChangesReviewed(Command[CommandOutcome], name="mark_changes_seen", acc
     version: ReviewedVersion
 
 
-@frozen
 class MarkFileViewed(Command[CommandOutcome], name="mark_file_viewed", access=WRITES):
     """Mark a changed file as viewed in a code review, or clear the mark. `fingerprint` identifies the file's change."""
 
@@ -106,7 +95,6 @@ class MarkFileViewed(Command[CommandOutcome], name="mark_file_viewed", access=WR
     viewed: bool = True
 
 
-@frozen
 class RequestReview(
     UsesCallerEnvironment, Command[CommandOutcome], name="request_review", access=USER_ONLY, if_refused=""
 ):
@@ -122,7 +110,6 @@ class RequestReview(
     """Wait until the work has passed its check."""
 
 
-@frozen
 class CancelReview(Command[CommandOutcome], name="cancel_review", access=USER_ONLY, if_refused=""):
     """Stop an agent's review of a folder, or withdraw the request for one."""
 

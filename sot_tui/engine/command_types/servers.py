@@ -4,7 +4,6 @@
 """
 
 from sot_tui.engine.command_types.command import READS, Command, CommandOutcome, ResultWithErrorField
-from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.engine.command_types.terminals import UsesCallerEnvironment
 from sot_tui.fleet.planned.warnings.values import PlanWarning
 from sot_tui.servers.arrival_values import Arrival
@@ -19,7 +18,6 @@ from sot_tui.servers.values import (
 # -- from a dashboard to the engine at home ----------------------------------------------------------------------------
 
 
-@frozen
 class SentProject(ResultWithErrorField):
     folder: str | None = None
     """None if the server's folder is no copy of a project here."""
@@ -30,7 +28,6 @@ class SentProject(ResultWithErrorField):
     """The branches that were sent, and have been deleted here since."""
 
 
-@frozen
 class FindSentProject(Command[SentProject], name="find_sent_project", access=READS):
     """Return the folder here that a server's folder stands for. The server is not asked."""
 
@@ -38,13 +35,11 @@ class FindSentProject(Command[SentProject], name="find_sent_project", access=REA
     folder: str
 
 
-@frozen
 class LocatedCopy(ResultWithErrorField):
     proposal: CopyLocation | None = None
     error: str = ""
 
 
-@frozen
 class LocateCopy(UsesCallerEnvironment, Command[LocatedCopy], name="propose_copy", if_refused=""):
     """Find the project's copy on a machine, or a folder for one. Nothing is sent."""
 
@@ -53,7 +48,6 @@ class LocateCopy(UsesCallerEnvironment, Command[LocatedCopy], name="propose_copy
     base: str = ""
 
 
-@frozen
 class SendProject(UsesCallerEnvironment, Command[CommandOutcome], name="send_project", if_refused="nothing was sent"):
     """Create the project's copy in a machine's `folder`, and send it the branch `base`."""
 
@@ -63,7 +57,6 @@ class SendProject(UsesCallerEnvironment, Command[CommandOutcome], name="send_pro
     base: str = ""
 
 
-@frozen
 class SendSecrets(UsesCallerEnvironment, Command[CommandOutcome], name="send_secrets", if_refused="nothing was sent"):
     """Send the secrets that the user has agreed to. With none, only record that they were offered."""
 
@@ -72,7 +65,6 @@ class SendSecrets(UsesCallerEnvironment, Command[CommandOutcome], name="send_sec
     secrets: Secrets
 
 
-@frozen
 class SecretsTakenBack(ResultWithErrorField):
     removed: tuple[str, ...] = ()
     """What was deleted, in a phrase for each copy."""
@@ -81,21 +73,18 @@ class SecretsTakenBack(ResultWithErrorField):
     error: str = ""
 
 
-@frozen
 class TakeBackSecrets(UsesCallerEnvironment, Command[SecretsTakenBack], name="take_back_secrets", if_refused=""):
     """Delete the secrets that were sent to a machine, which is about to be removed."""
 
     machine: str
 
 
-@frozen
 class SentBranches(ResultWithErrorField):
     error: str = ""
     way_on: str = ""
     """If a branch has diverged: what `sets_own_work_aside` would do about that."""
 
 
-@frozen
 class SendBranches(UsesCallerEnvironment, Command[SentBranches], name="send_branches", if_refused="nothing was sent"):
     """Send the newest commits of `branch`, or else of the branches for which the copy has open tasks."""
 
@@ -105,13 +94,11 @@ class SendBranches(UsesCallerEnvironment, Command[SentBranches], name="send_bran
     sets_own_work_aside: bool = False
 
 
-@frozen
 class FetchedArrival(ResultWithErrorField):
     arrival: Arrival | None = None
     error: str = ""
 
 
-@frozen
 class FetchOffer(UsesCallerEnvironment, Command[FetchedArrival], name="fetch_offer", if_refused="nothing has landed"):
     """Fetch what a copy offers into a private ref, and describe it. No branch moves here."""
 
@@ -121,7 +108,6 @@ class FetchOffer(UsesCallerEnvironment, Command[FetchedArrival], name="fetch_off
     """A new branch, in place of the offer's target."""
 
 
-@frozen
 class LandOffer(UsesCallerEnvironment, Command[CommandOutcome], name="land_offer", if_refused="nothing has landed"):
     """Fast-forward the branch to the fetched `commit`, and have the server clean up."""
 
@@ -131,13 +117,11 @@ class LandOffer(UsesCallerEnvironment, Command[CommandOutcome], name="land_offer
     into: str = ""
 
 
-@frozen
 class CloneWarnings(ResultWithErrorField):
     warnings: tuple[PlanWarning, ...] = ()
     error: str = ""
 
 
-@frozen
 class CompareWithClone(UsesCallerEnvironment, Command[CloneWarnings], name="compare_with_clone", if_refused=""):
     """Say what a server's folder lacks, if it is a clone of the project that `root` is in."""
 
@@ -151,20 +135,17 @@ class CompareWithClone(UsesCallerEnvironment, Command[CloneWarnings], name="comp
 # -- from home to the server's engine ----------------------------------------------------------------------------------
 
 
-@frozen
 class FolderSurvey(ResultWithErrorField):
     survey: Survey | None = None
     error: str = ""
 
 
-@frozen
 class SurveyFolder(Command[FolderSurvey], name="survey_folder", access=READS):
     """Say what is in a folder: nothing, a clone or a copy, with its commits, tasks and offer."""
 
     question: SurveyQuestion
 
 
-@frozen
 class CreateCopy(Command[CommandOutcome], name="create_copy", if_refused="nothing was created"):
     """Create an empty repository as the copy of the folder `project` on the machine `home`."""
 
@@ -174,7 +155,6 @@ class CreateCopy(Command[CommandOutcome], name="create_copy", if_refused="nothin
     object_format: str = "sha1"
 
 
-@frozen
 class DiscardEmptyCopy(Command[CommandOutcome], name="discard_empty_copy", if_refused="nothing was removed"):
     """Take back `create_copy` after a first transfer has failed. A copy that holds anything stays."""
 
@@ -183,14 +163,12 @@ class DiscardEmptyCopy(Command[CommandOutcome], name="discard_empty_copy", if_re
     project: str
 
 
-@frozen
 class ReceiveBranch(UsesCallerEnvironment, Command[CommandOutcome], name="receive_branch", if_refused="nothing moved"):
     """Move a copy's branch to where it is at home. Finish, withdraw or undo the landings that this decides."""
 
     update: BranchUpdate
 
 
-@frozen
 class RemovedSecrets(CommandOutcome):
     removed: Secrets | None = None
     kept: tuple[str, ...] = ()
@@ -199,14 +177,12 @@ class RemovedSecrets(CommandOutcome):
     """Whether a phone's address is still stored."""
 
 
-@frozen
 class RemoveSecrets(Command[RemovedSecrets], name="remove_secrets", if_refused="nothing was removed"):
     """Delete what `save_secrets` has stored for a copy, also in its worktrees. A file that was edited here stays."""
 
     folder: str
 
 
-@frozen
 class SaveSecrets(Command[CommandOutcome], name="save_secrets", if_refused="nothing was saved"):
     """Store a copy's ignored files and the phone's address. Only a file that was sent before is replaced."""
 

@@ -1,11 +1,11 @@
 """Commands that start, end and inspect terminals."""
 
-from dataclasses import field
 from typing import Self
 
 from sot_tui.agents import catalog
 from sot_tui.agents.conversations import PastConversation
-from sot_tui.base.json_values import OMITTED_IF_EMPTY, json_keys
+from sot_tui.base.json_values import json_keys
+from sot_tui.base.records import Record
 from sot_tui.engine.command_types.command import (
     READS,
     WRITES,
@@ -14,7 +14,6 @@ from sot_tui.engine.command_types.command import (
     CommandResult,
     ResultWithErrorField,
 )
-from sot_tui.engine.command_types.frozen_dataclass import frozen
 
 NAME_TAKEN = "name_taken"
 NO_BASE = "no_base"
@@ -22,7 +21,6 @@ NO_BASE = "no_base"
 
 
 @json_keys(succeeded="good", message="sentence")
-@frozen
 class StartRowResult(CommandResult):
     """The result of starting a terminal: whether that worked (`succeeded`), a message for the user, and the details."""
 
@@ -38,8 +36,10 @@ class StartRowResult(CommandResult):
     """What the new worktree was started from, such as `origin/main`."""
     warnings: tuple[str, ...] = ()
     """What the user should know about the new worktree, such as a failed fetch."""
-    cause: str = field(default="", metadata=OMITTED_IF_EMPTY)
+    cause: str = ""
     """Narrows `code`: `name_taken` or `no_base` for a worktree, and the name of a program that is not on the PATH."""
+
+    OMITTED_IF_EMPTY = ("cause",)
 
     @property
     def is_name_taken(self) -> bool:
@@ -60,15 +60,13 @@ class StartRowResult(CommandResult):
 
 
 @json_keys(caller_pid="asker")
-@frozen
-class UsesCallerEnvironment:
+class UsesCallerEnvironment(Record, kw_only=True):
     """Mixin for commands whose result depends on the environment of the dashboard that sends them."""
 
-    caller_pid: int = field(default=0, kw_only=True)
+    caller_pid: int = 0
     """That dashboard's pid, filled in by the control socket; 0 if it hosts the engine itself."""
 
 
-@frozen
 class CreateRow(
     UsesCallerEnvironment, Command[StartRowResult], name="create_row", access=WRITES, if_refused="nothing was started"
 ):
@@ -102,7 +100,7 @@ class CreateRow(
     """The title that the task has in the user's list."""
     is_remembered: bool = True
     """Whether this start gives the project its default agent and arguments."""
-    shares_folder: bool = field(default=False, metadata=OMITTED_IF_EMPTY)
+    shares_folder: bool = False
     """Whether to start beside the agents that already work in the folder. A worktree is never shared."""
 
     def is_user_only(self) -> bool:
@@ -110,7 +108,6 @@ class CreateRow(
         return bool(self.task.strip()) or self.shares_folder
 
 
-@frozen
 class OpenShell(
     UsesCallerEnvironment, Command[StartRowResult], name="open_shell", access=WRITES, if_refused="nothing was started"
 ):
@@ -121,7 +118,6 @@ class OpenShell(
     size: tuple[int, int] | None = None
 
 
-@frozen
 class StopAgentTerminal(Command[CommandOutcome], name="end_row", access=WRITES, if_refused="nothing was changed"):
     """Stop the process in an agent's terminal. With `remove`, also remove the terminal from the list."""
 
@@ -129,7 +125,6 @@ class StopAgentTerminal(Command[CommandOutcome], name="end_row", access=WRITES, 
     remove: bool
 
 
-@frozen
 class ResumeRow(
     UsesCallerEnvironment, Command[CommandOutcome], name="resume_row", access=WRITES, if_refused="nothing was changed"
 ):
@@ -142,7 +137,6 @@ class ResumeRow(
 
 
 @json_keys(error="fault")
-@frozen
 class ResumeCommandLine(CommandResult):
     """The command line that would restart a stopped agent, for display to the user."""
 
@@ -157,14 +151,12 @@ class ResumeCommandLine(CommandResult):
         return cls("", reason)
 
 
-@frozen
 class GetResumeCommand(UsesCallerEnvironment, Command[ResumeCommandLine], name="resume_line", access=READS):
     """Return the command line with which `ResumeRow` would restart a stopped agent."""
 
     row: str
 
 
-@frozen
 class FolderSuggestions(ResultWithErrorField):
     """The folders and accounts to suggest in the form that starts an agent."""
 
@@ -193,7 +185,6 @@ class FolderSuggestions(ResultWithErrorField):
     """Whether that project's last plan used the agents' sandboxes, which its next one then does too."""
 
 
-@frozen
 class ListFolders(UsesCallerEnvironment, Command[FolderSuggestions], name="list_folders", access=READS):
     """Return suggestions for starting an agent: the folders whose path begins with `prefix`, and the agent accounts.
 
@@ -203,7 +194,6 @@ class ListFolders(UsesCallerEnvironment, Command[FolderSuggestions], name="list_
     prefix: str
 
 
-@frozen
 class BranchSuggestions(ResultWithErrorField):
     """The branches that a new worktree can start from."""
 
@@ -214,14 +204,12 @@ class BranchSuggestions(ResultWithErrorField):
     """The error message; empty on success."""
 
 
-@frozen
 class ListBranches(Command[BranchSuggestions], name="list_branches", access=READS):
     """Return the branches of the repository that contains a folder, without fetching."""
 
     folder: str
 
 
-@frozen
 class ListShellWarnings(UsesCallerEnvironment, Command[CommandOutcome], name="list_shell_warnings"):
     """Say what an agent in a folder would not get from the user's shell. The sentence is empty if it would get all."""
 
@@ -232,7 +220,6 @@ FOLDERS_LIMIT = 50
 """The most folders in one result; the user types more to narrow them down."""
 
 
-@frozen
 class RemoteAgentScreen(ResultWithErrorField):
     """The screen of an agent on another machine, as that machine's daemon reports it."""
 
@@ -242,7 +229,6 @@ class RemoteAgentScreen(ResultWithErrorField):
     """The error message; empty on success."""
 
 
-@frozen
 class ReadRemoteScreen(Command[RemoteAgentScreen], name="look_elsewhere", access=READS):
     """Fetch an agent's screen from another machine."""
 
@@ -251,7 +237,6 @@ class ReadRemoteScreen(Command[RemoteAgentScreen], name="look_elsewhere", access
     """Whether the user opened the row deliberately, which marks its finished turn as seen."""
 
 
-@frozen
 class SetTerminalColours(Command[CommandOutcome], name="set_terminal_colours", access=WRITES):
     """Set the colours that terminals report to their programs. Each is six lower-case hexadecimal digits."""
 

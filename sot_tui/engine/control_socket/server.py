@@ -14,7 +14,6 @@ import socket
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, replace
 from weakref import WeakValueDictionary
 
 from sot_tui.base import paths, peers, processes
@@ -71,8 +70,7 @@ _WIRE_ACTIONS = frozenset({"created", "destroyed", "agent_joined", "run_ended"})
 """The row changes that are broadcast to clients (docs/reference/socket.md)."""
 
 
-@dataclass(frozen=True, slots=True)
-class ControlServerConfig:
+class ControlServerConfig(Record):
     """A daemon's message folder, host name, socket path and version."""
 
     home: CommHome
@@ -225,7 +223,7 @@ class ControlServer:
         """Send terminal requests to `rows` from now on. Called when the service that runs agent terminals restarts."""
         self._unsubscribe_rows()
         self._rows = rows
-        self._op_context = replace(self._op_context, rows=rows)
+        self._op_context = self._op_context.replace(rows=rows)
         self._unsubscribe_rows = rows.subscribe_to_changes(self._publish_row_change)
 
     def close(self) -> None:

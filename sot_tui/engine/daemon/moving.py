@@ -8,7 +8,6 @@ replaced atomically, so an interrupted run can simply be repeated.
 import os
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
-from dataclasses import replace
 
 from sot_tui.base import machine_name, paths
 from sot_tui.base.errors import RefusedError
@@ -157,7 +156,7 @@ class _MovedFolderPathRewriter:
         store = TerminalRecordStore(self._home, self._environ, self._host)
         for row in store.load()[0]:
             if root := self._translate_old_path_to_new(row.root):
-                store.save(replace(row, root=root, folder=self._places.apply(row.folder)))
+                store.save(row.replace(root=root, folder=self._places.apply(row.folder)))
 
     def symlink_old_mail_folder_to_new(self) -> None:
         """If the mail folder was inside the moved folder, create a symlink that maps its old path to its new one.

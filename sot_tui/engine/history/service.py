@@ -5,7 +5,6 @@ each request from another machine costs a round trip.
 """
 
 import asyncio
-from dataclasses import replace
 from time import monotonic
 
 from sot_tui.agents.transcripts.reading import logs
@@ -201,7 +200,7 @@ def _collect_finished_work(archive: TranscriptArchive, request: ListFinishedWork
 def _add_past_tasks(core: EngineCore, work: FinishedTasksThisWeek, since: float) -> FinishedTasksThisWeek:
     tasks, damage = list_past_tasks(core.environ, core.fleet, since, core.home.clock.now())
     warning = f"What became of some tasks is unknown: {damage}" if damage else work.warning
-    return replace(work, past_tasks=tasks, warning=warning)
+    return work.replace(past_tasks=tasks, warning=warning)
 
 
 def _convert_turn_to_finished_task(turn: finished.FinishedTurn, *, is_headless: bool) -> FinishedTask:
@@ -232,7 +231,7 @@ async def _search_conversations(context: CommandContext, command: SearchConversa
             await context.get(CallerEnvironmentResolver).get_environment(context.origin, command.caller_pid),
         )
         may_index = command.may_index and context.core.fleet.role is not EngineRole.READ_ONLY
-        context.get(HistoryService).start_search(archive, replace(command, may_index=may_index))
+        context.get(HistoryService).start_search(archive, command.replace(may_index=may_index))
     return await context.get(HistoryService).fetch_search_results(command.search_id, max(0, command.offset))
 
 

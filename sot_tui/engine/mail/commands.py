@@ -1,7 +1,6 @@
 """Handlers of the commands for messages and drafts."""
 
 from collections.abc import Callable
-from dataclasses import replace
 from functools import partial
 
 from sot_tui.comm import scratch
@@ -38,12 +37,12 @@ async def _read_inbox(context: CommandContext, command: mail.ReadInbox) -> mail.
     if command.poll:
         await context.core.wait_for_user_registration()
     if not context.core.fleet.is_host:  # only the engine that hosts may move a cursor
-        command = replace(command, poll=False)
+        command = command.replace(poll=False)
     page = await context.core.run_in_thread("inbox", context.get(create_mail_service).read_inbox_page, command)
     wakes = context.get(TerminalServices).wakes
     if wakes is not None:
-        messages = tuple(replace(message, was_woken=wakes.was_woken_for_message(message)) for message in page.messages)
-        page = replace(page, messages=messages)
+        messages = tuple(message.replace(was_woken=wakes.was_woken_for_message(message)) for message in page.messages)
+        page = page.replace(messages=messages)
     return await _flag_messages_announced_to_agent(context, page)
 
 
@@ -57,12 +56,12 @@ async def _flag_messages_announced_to_agent(context: CommandContext, page: mail.
     # The record is the number of the last announced line. One beyond the inbox's end is not about this inbox.
     last = int(mark) if mark.isdecimal() and int(mark) <= page.total else 0
     messages = (
-        replace(message, was_woken=mail.YesNoUnknown.YES)
+        message.replace(was_woken=mail.YesNoUnknown.YES)
         if message.line <= last and not message.read and message.to
         else message
         for message in page.messages
     )
-    return replace(page, messages=tuple(messages))
+    return page.replace(messages=tuple(messages))
 
 
 @command_handler(mail.ReadMessage, rescan=False)

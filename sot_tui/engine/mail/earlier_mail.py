@@ -8,7 +8,6 @@ cursor moves past the unread lines, and the questions in both directions are clo
 from collections import defaultdict
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
-from dataclasses import replace
 
 from sot_tui.base.clock import format_timestamp, parse_timestamp
 from sot_tui.base.errors import RefusedError, SotError
@@ -51,7 +50,7 @@ def mark_if_skipped(home: CommHome, message: InboxMessage) -> InboxMessage:
     if not message.read:
         return message
     skipped = scratch.read_file(home, _skipped_file_name(message.inbox)).splitlines()
-    return replace(message, read=False, was_skipped=True) if f"{message.line} {message.mark}" in skipped else message
+    return message.replace(read=False, was_skipped=True) if f"{message.line} {message.mark}" in skipped else message
 
 
 def _skipped_file_name(address: str) -> str:

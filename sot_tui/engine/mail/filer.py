@@ -14,7 +14,6 @@ A message is not appended if its sender would time out before the reply.
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
 from functools import partial
 
 from sot_tui.base.clock import format_timestamp
@@ -54,13 +53,11 @@ class DeliveryRequest(Record):
         return {"from": self.sender, "to": self.to, "text": self.text, "broadcast": self.broadcast, "forwarded": True}
 
 
-@dataclass(frozen=True, slots=True)
-class InboxDeliverySuccess:
+class InboxDeliverySuccess(Record):
     """The message was appended to the inbox and flushed to disk."""
 
 
-@dataclass(frozen=True, slots=True)
-class InboxDeliveryFailure:
+class InboxDeliveryFailure(Record):
     """The message was not appended to any inbox."""
 
     code: str
@@ -72,22 +69,19 @@ async def refuse_remote_delivery(request: DeliveryRequest) -> InboxDeliverySucce
     return _build_unknown_address_failure(request.to)
 
 
-@dataclass(frozen=True, slots=True)
-class _RecipientNotInRegistry:
+class _RecipientNotInRegistry(Record):
     """Routing result: the recipient is not in the local session registry."""
 
     may_offer: bool
 
 
-@dataclass(frozen=True, slots=True)
-class _ForwardToHubRoute:
+class _ForwardToHubRoute(Record):
     """Routing result: the message must be forwarded to the hub, the machine that relays mail."""
 
     wait_s: float
 
 
-@dataclass(frozen=True, slots=True)
-class _LocalAppendRoute:
+class _LocalAppendRoute(Record):
     """Routing result: this daemon appends the message to the inbox itself, using the given kind of file lock."""
 
     manager: str

@@ -5,7 +5,6 @@ Every method blocks. Call them from one worker thread only, because they share t
 
 from collections import defaultdict
 from collections.abc import Iterable, Sequence, Set as AbstractSet
-from dataclasses import replace
 from functools import lru_cache
 
 from sot_tui.base.errors import UnreadableError
@@ -124,12 +123,12 @@ class ThreadReader:
 
     def _parse(self, line: IndexedLine, version: object) -> InboxMessage:
         message = self._parse_with_body_cached(line, version)
-        return replace(message, text=message.text[:HEAD_CHARS])
+        return message.replace(text=message.text[:HEAD_CHARS])
 
     def _read_message(self, line: IndexedLine, *, opened: bool = True) -> InboxMessage:
         message = self._parse_cached(line, line.inbox.generation)
         # The copy of a prompt counts as read wherever the cursor is.
-        message = replace(message, read=message.read or line.number <= line.inbox.read_up_to, opened=opened)
+        message = message.replace(read=message.read or line.number <= line.inbox.read_up_to, opened=opened)
         return mark_if_skipped(self._home, message)
 
     def _put_in_order(self, thread: ThreadId, holders: Sequence[InboxIndex], user: str) -> ThreadOrder:
@@ -213,7 +212,7 @@ class ThreadReader:
 
     def _preview(self, line: IndexedLine, _version: object) -> InboxMessage:
         message = self._read_message(line)
-        return replace(message, text=message.preview[:_PREVIEW_CHARS])
+        return message.replace(text=message.preview[:_PREVIEW_CHARS])
 
     # -- one thread ----------------------------------------------------------------------------------------------------
 

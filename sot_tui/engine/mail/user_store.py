@@ -13,7 +13,6 @@ import os
 import threading
 from collections.abc import Iterable
 from contextlib import suppress
-from dataclasses import replace
 from typing import Any
 
 from sot_tui.base import json_file, paths
@@ -83,7 +82,7 @@ class UserMailStore:
                 draft = self._read_draft(f"{folder}/drafts/{name}")
                 if isinstance(draft, SavedDraft):
                     while self._disk.exists(self._draft_path(draft.slot)):  # keep both drafts, as with two windows
-                        draft = replace(draft, slot=f"{draft.slot}#")
+                        draft = draft.replace(slot=f"{draft.slot}#")
                     self._write_draft(draft)
                     # The copy must be on disk before the original is deleted.
                     self._disk.flush_folder(f"{self.folder}/drafts")
@@ -274,7 +273,7 @@ class UserMailStore:
             return f"this draft is not kept: it is longer than {DRAFT_CHARS} characters"
         try:
             self._make_folder(f"{self.folder}/drafts")
-            self._write_draft(replace(draft, at=format_timestamp(self._home.clock.now())))
+            self._write_draft(draft.replace(at=format_timestamp(self._home.clock.now())))
         except OSError as error:
             return f"this draft could not be kept ({error.strerror}); it is lost when the dashboard closes"
         return ""

@@ -1,7 +1,6 @@
 """Handlers of the commands that plan, queue, cancel and undo merges, or discard work instead."""
 
 from collections.abc import Sequence
-from dataclasses import replace
 from functools import partial
 
 from sot_tui.base.errors import RefusedError, SotError, describe_error
@@ -86,8 +85,7 @@ async def _plan_merges(context: CommandContext, command: PreviewMerges) -> Merge
         if preview.needs_review:
             context.get(VersionTracker).note_possible_edits(preview.agent)
     annotated = [
-        replace(
-            preview,
+        preview.replace(
             has_edits_since_failed_check=await _has_edits_since_failed_check(context, preview),
             passed_with_uncommitted_files=_has_passed_with_uncommitted_files(context, preview),
             doubts=_describe_doubts(context, preview),
@@ -130,7 +128,7 @@ async def _add_editors(context: CommandContext, preview: MergePreview) -> tuple[
     core = context.core
     names = [file.name for file in preview.files]
     editors = await context.in_thread(find_editors, context.home, core.environ, core.fleet, preview.shown.folder, names)
-    return tuple(replace(file, edited_by=editors.get(file.name, ())) for file in preview.files)
+    return tuple(file.replace(edited_by=editors.get(file.name, ())) for file in preview.files)
 
 
 def _get_headline(context: CommandContext, preview: MergePreview) -> str | None:
@@ -252,14 +250,14 @@ async def _plan_merge_undo(context: CommandContext, command: PlanMergeUndo) -> M
     )
     name_tasks = partial(context.get(MergeQueue).name_tasks_in, repository=plan.repository)
     facts = tuple((label, name_tasks(text)) for label, text in plan.facts)
-    plan = replace(plan, title=name_tasks(plan.title), facts=facts, error=name_tasks(plan.error))
+    plan = plan.replace(title=name_tasks(plan.title), facts=facts, error=name_tasks(plan.error))
     await context.get(MergedTaskTracker).update()
     count = len(undone_tasks.list_resumable_tasks(context.core.fleet, plan.commit))
     if not count:
         return plan
     agents = "agents" if count > 1 else "agent"
     resumes = (RESUMES_LABEL, f"{count} {agents}, with no prompt")
-    return replace(plan, facts=tuple(resumes if text == RESUME_HINT else (label, text) for label, text in plan.facts))
+    return plan.replace(facts=tuple(resumes if text == RESUME_HINT else (label, text) for label, text in plan.facts))
 
 
 @command_handler(UndoMerge, log=EventTopic.MERGE, rescan=False)

@@ -3,7 +3,6 @@
 import os
 from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import replace
 from itertools import product
 
 from sot_tui.base.errors import SotError
@@ -113,7 +112,7 @@ def preview_merges(
         previews = _add_request_plans(previews, ordered)
     elif len(agents) == 1 and ordered:
         has_own_request = not ordered[0].combined_request and uses_gh(ordered[0].source.path)
-        previews = [replace(previews[0], uses_gh=has_own_request)]
+        previews = [previews[0].replace(uses_gh=has_own_request)]
     return [*previews, *unplanned]
 
 
@@ -137,7 +136,7 @@ def _block_local_merge(preview: MergePreview, reason: str) -> MergePreview:
     """Keep the plan of a single task, since a pull request of its own is still possible."""
     if not reason:
         return preview
-    return replace(preview, descriptions=tuple(replace(variant, blocker=reason) for variant in preview.descriptions))
+    return preview.replace(descriptions=tuple(variant.replace(blocker=reason) for variant in preview.descriptions))
 
 
 def _add_request_plans(previews: list[MergePreview], ordered: list[MergePlan]) -> list[MergePreview]:
@@ -149,9 +148,8 @@ def _add_request_plans(previews: list[MergePreview], ordered: list[MergePlan]) -
         group = [sendable[position] for position in positions]
         request = plan_combined_request([plan for _, _, plan in group], [shown.task_subject for _, shown, _ in group])
         for preview, shown, _ in group:
-            completed[preview.agent] = replace(
-                preview,
-                shown=replace(shown, request=request.fingerprint, agent_folder=preview.folder),
+            completed[preview.agent] = preview.replace(
+                shown=shown.replace(request=request.fingerprint, agent_folder=preview.folder),
                 request_facts=request.facts,
                 request_blocker=request.blocker,
             )
@@ -186,8 +184,7 @@ def _add_forecasts(previews: list[MergePreview], ordered: list[MergePlan]) -> li
             f"It{outcome.explain_why_it_stays(names)}" if outcome.stays and not outcome.problem else ""
             for outcome in (forecast, forecast_if_committed)
         )
-        return replace(
-            preview,
+        return preview.replace(
             forecast=forecast,
             forecast_if_committed=forecast_if_committed,
             method_forecasts=tuple(by_method),

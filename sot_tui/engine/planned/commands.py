@@ -2,7 +2,6 @@
 
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
-from dataclasses import replace
 from functools import partial
 
 from sot_tui.agents import catalog, permission_modes
@@ -93,7 +92,7 @@ async def _plan_tasks(context: CommandContext, command: PlanTasks) -> TaskPlan:
         account = UsagePlan(command.agent, agent_choice.find_login_folder(command.agent, environ))
         when = await context.get(ConditionJudge).resolve(command.when, plan=account, preview=command.preview)
         draft = await context.in_thread(
-            partial(planning.draft_plan, core, environ, replace(command, when=when), store.contents)
+            partial(planning.draft_plan, core, environ, command.replace(when=when), store.contents)
         )
         if not draft.tasks:
             return TaskPlan(command.preview, draft.why_empty, reading=draft.reading)
@@ -159,7 +158,7 @@ async def _record_plan(core: EngineCore, tasks: Sequence[PlannedTask], proposal:
 def _with_time_limit(core: EngineCore, command: PlanTasks) -> PlanTasks:
     if command.time_limit is not None:
         return command
-    return replace(command, time_limit=int(core.settings.config.get_seconds("time_limit")))
+    return command.replace(time_limit=int(core.settings.config.get_seconds("time_limit")))
 
 
 async def _save_with_environment(
@@ -192,8 +191,7 @@ async def _plan_on_server(context: CommandContext, command: PlanTasks) -> TaskPl
     tasks = tuple(task.replace(text=task.title) for task in draft.tasks)
     here = TaskPlan(succeeded=True, message="", tasks=tasks, warnings=draft.warnings, reading=draft.reading)
     shells = await usual_way.read_shells(context, command, agent_choice.list_requested_agents(command))
-    forwarded = replace(
-        command,
+    forwarded = command.replace(
         usual_way=await usual_way.find_usual_way(context, command, tasks[0].project, shells, None),
         root=tasks[0].root,
         source=draft.source,

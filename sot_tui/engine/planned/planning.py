@@ -2,7 +2,6 @@
 
 import os
 from collections.abc import Container, Mapping, Sequence
-from dataclasses import replace
 
 from msgspec.structs import astuple
 
@@ -63,7 +62,7 @@ def draft_plan(core: EngineCore, environ: Mapping[str, str], request: PlanTasks,
     root = expand_home(request.root.strip(), environ)
     if refused := start_checks.check_folder_path_valid(root):
         raise RefusedError(refused.message)
-    request = replace(request, root=os.path.realpath(root))
+    request = request.replace(root=os.path.realpath(root))
     top = session_identity.find_project(core.home, {}, request.root).folder
     listed = [ReadTask(*astuple(task)) for task in request.tasks]
     warnings = []
@@ -85,7 +84,7 @@ def draft_plan(core: EngineCore, environ: Mapping[str, str], request: PlanTasks,
             return DraftPlan(reading=report)
         listed = reading.tasks
         warnings = [*earlier.list_warnings(listed), *reading.warnings]
-        request = replace(request, source=source)
+        request = request.replace(source=source)
         earlier_lines = tuple((key, task.state, task.name) for key, task in earlier.found.items())
     check_limits([task.text for task in listed])
     slashed = [task for task in listed if begins_with_command(task.text)]

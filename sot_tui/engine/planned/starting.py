@@ -3,7 +3,6 @@
 import os
 from collections.abc import Mapping
 from contextlib import suppress
-from dataclasses import replace
 from functools import partial
 
 from sot_tui.agents.talk import row_briefing
@@ -147,7 +146,7 @@ class TaskStart:
         request = CreateRow("", task.root, task.agent, task=task.text, account=task.account, arguments=task.arguments)
         if task.has_worktree:
             root, warnings = await core.pool.run(partial(self._find_or_create_worktree, request))
-            request = replace(request, root=root)
+            request = request.replace(root=root)
             await core.pool.run(remember_main_checkout, task.folder)
             await self._record_start()
             for warning in warnings:
@@ -155,7 +154,7 @@ class TaskStart:
             await self._arrange_check()
         if task.wants_review:
             await core.get(ReviewerService).request(task.folder, after_check=True)
-        request = replace(request, size=self._stored.size, title=task.list_title)
+        request = request.replace(size=self._stored.size, title=task.list_title)
         result = await start_terminal(core, self._rows, request, self._environ)
         if result.code == "unsupported_agent_on_this_host" and result.cause:
             raise _ProgramNotFound(result.message, result.cause)
@@ -193,7 +192,7 @@ class TaskStart:
         base = verdict.base if is_same_repository else task.base
         with suppress(SotError):  # creating the worktree reports it
             base = refs.find_present_name(GitReader(task.root), base)
-        request = replace(request, worktree=task.short_name, base=base)
+        request = request.replace(worktree=task.short_name, base=base)
         stack_on = verdict.stack_on if is_same_repository else ""
         created = new_row.create_worktree(self._core.home, self._core.environ, request, stack_on)
         if isinstance(created, TerminalRequestRefused):

@@ -4,8 +4,7 @@ A task is queued once its terminal exists, and may wait for a set-up. So the age
 is started once more.
 """
 
-from dataclasses import dataclass
-
+from sot_tui.base.records import Record
 from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus, PromptReadiness
 from sot_tui.engine.terminals.row import TerminalPhase, TerminalRequestRefused
 from sot_tui.wake import input_box, pastes
@@ -13,8 +12,7 @@ lazy from sot_tui.engine.terminals.row_manager import RowManager
 lazy from sot_tui.fleet.queue_file import StoredPrompt
 
 
-@dataclass(frozen=True, slots=True)
-class ArgumentRoute:
+class ArgumentRoute(Record):
     rows: RowManager
     row: str
     route_id: str = "argument"

@@ -1,7 +1,6 @@
 """The route that delivers prompts by typing. It takes the typist's turn for each `TypingAttempt`."""
 
 from collections.abc import Awaitable, Callable
-from dataclasses import dataclass, replace
 lazy import asyncio
 
 from sot_tui.agents import input_boxes
@@ -10,6 +9,7 @@ from sot_tui.agents.prompts.attachments import ExpandedPrompt
 from sot_tui.agents.prompts.syntax import escape_quoted_paths
 from sot_tui.agents.report import WORKING, StatusReport
 from sot_tui.agents.sessions.session import INTERRUPTED
+from sot_tui.base.records import Record
 from sot_tui.engine.prompts import route
 from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus, PromptReadiness, PromptRoute
 from sot_tui.engine.prompts.typing_attempt import START_SECS, TypingAborted, TypingAttempt
@@ -35,8 +35,7 @@ _ROUTE_STOPS = {"esc": route.ESC, "error": route.ERROR}
 _PASSING_OBSTACLES = frozenset({NOT_READING, NOT_SHOWN, USER_TYPES, input_box.STARTING, input_box.WORKING})
 
 
-@dataclass(frozen=True, slots=True)
-class TypingRoute:
+class TypingRoute(Record):
     """Delivers prompts by typing them into the agent's terminal."""
 
     rows: RowManager
@@ -58,7 +57,7 @@ class TypingRoute:
             return PromptReadiness(busy=True)
         obstacle = await explain_why_prompt_must_wait(self.rows, self.row, self.agent, self.prompt)
         if self.plugin:
-            return replace(await self.plugin.check_readiness(), obstacle=obstacle, needs_typing=False)
+            return (await self.plugin.check_readiness()).replace(obstacle=obstacle, needs_typing=False)
         snapshot = await self.rows.screens.read_screen(self.row)
         unknown_screen = None
         stop = ""

@@ -11,13 +11,13 @@ import os
 import re
 from collections.abc import Callable
 from contextlib import suppress
-from dataclasses import dataclass, replace
 from typing import Any
 
 from sot_tui.agents.channels.request_form import list_or_empty
 from sot_tui.agents.prompts import syntax
 from sot_tui.agents.sessions.session import get_nested_text, get_nested_value, parse_json_object
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.records import Record
 from sot_tui.engine.prompts import route
 from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus, PromptReadiness
 from sot_tui.hooks.plugin import is_plugin_installed
@@ -100,8 +100,7 @@ class PluginRoute:
             )
             for turn in list_or_empty(self.state.get("turns"))
         )
-        return replace(
-            route.check_idle_agent_readiness(turns),
+        return route.check_idle_agent_readiness(turns).replace(
             obstacle=_AFTER_ESC if self.is_refusing_prompts else "",
             needs_typing=self.is_refusing_prompts,
         )
@@ -178,8 +177,7 @@ class PluginRoute:
             result.set_result(delivery)
 
 
-@dataclass(frozen=True, slots=True)
-class MissingPluginRoute:
+class MissingPluginRoute(Record):
     """The prompt delivery method for a Claude Code session that runs outside sot-tui and has no plugin.
 
     Every delivery fails, with a message that says whether the plugin is not installed or just not loaded.

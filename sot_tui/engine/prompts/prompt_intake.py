@@ -5,7 +5,6 @@ The user has no other copy of a first task, so one that cannot be queued at once
 
 import asyncio
 import os
-from dataclasses import replace
 from typing import Any
 
 from sot_tui.base.errors import RefusedError
@@ -55,7 +54,7 @@ async def _send_prompt(context: CommandContext, command: SendPrompt) -> SendProm
             when = await resolve_condition(context.core, command.when, await dispatcher.find_agent(command.to))
         except RefusedError as refused:
             return command.build_refusal(refused.message)
-        return await dispatcher.accept(replace(command, when=when))
+        return await dispatcher.accept(command.replace(when=when))
     if command.first_task:
         return await context.get(FirstTaskSender).send_task(command)
     return await dispatcher.accept(command, wait=True)
@@ -81,7 +80,7 @@ class FirstTaskSender:
         If that fails, save it as a draft. An agent that cannot take prompts gets it as mail once it has registered an
         address.
         """
-        prompt = replace(command, id=command.id or os.urandom(16).hex())
+        prompt = command.replace(id=command.id or os.urandom(16).hex())
         outcome = await self._dispatcher.accept(prompt)
         if outcome.succeeded:
             return SendPromptResult(succeeded=True, message=outcome.message, id=prompt.id)
@@ -123,7 +122,7 @@ class FirstTaskSender:
         attachments = open_attachment_store(self._core)
         await self._core.pool.run(attachments.record_user, prompt.text, row)
         mail = SendMessage(handle, attachments.expand(prompt.text).texts[0])
-        command: Command[Any] = mail if handle else replace(prompt, first_task=False, attach=True)
+        command: Command[Any] = mail if handle else prompt.replace(first_task=False, attach=True)
         outcome = await self._run_command(command)
         if outcome.succeeded:
             await self._run_command(DeleteDraft(slot))

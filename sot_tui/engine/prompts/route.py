@@ -1,10 +1,10 @@
 """The interface for ways (routes) to deliver prompts, and the rules for pausing a queue after an agent's turn."""
 
 from collections.abc import Iterable
-from dataclasses import dataclass
 from enum import Enum
 from typing import Protocol
 
+from sot_tui.base.records import Record
 lazy from sot_tui.fleet.queue_file import StoredPrompt
 
 ESC = "you stopped its turn"
@@ -15,8 +15,7 @@ CUT_OFF = "its turn was cut off"
 """The reasons for which a turn pauses the queue."""
 
 
-@dataclass(frozen=True, slots=True)
-class PromptReadiness:
+class PromptReadiness(Record):
     """Whether an agent can accept a prompt now."""
 
     busy: bool = False
@@ -43,8 +42,7 @@ class DeliveryStatus(Enum):
     UNKNOWN = "it may have been submitted, so it must not be sent again unasked"
 
 
-@dataclass(frozen=True, slots=True)
-class DeliveryResult:
+class DeliveryResult(Record):
     status: DeliveryStatus
     reason: str = ""
     """A clause that completes a message to the user, such as "there is a draft in its input box"."""

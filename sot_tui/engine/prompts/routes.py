@@ -1,6 +1,5 @@
 """Chooses how to deliver a prompt, so that the model gets the same request as if the user had typed it."""
 
-from dataclasses import dataclass
 lazy import asyncio
 
 from sot_tui.agents import abilities, catalog
@@ -12,6 +11,7 @@ from sot_tui.agents.sessions.session import BY_SERVER, Session
 from sot_tui.base import paths
 from sot_tui.base.clock import is_within
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.records import Record
 from sot_tui.engine.prompts import plugin_route, server_route
 from sot_tui.engine.prompts.argument_route import ArgumentRoute
 from sot_tui.engine.prompts.attaching import Addressee, open_attachment_store
@@ -38,8 +38,7 @@ SETTLE_SECS = {BY_KEYS: 2.0, "command": 8.0, "server": 0.3}
 """How long an agent may still appear idle after a delivery, by the prefix of `PromptRoute.route_id`."""
 
 
-@dataclass(frozen=True, slots=True)
-class UnavailableRoute:
+class UnavailableRoute(Record):
     """A placeholder delivery method for an agent that has none. Every delivery fails with the reason `obstacle`."""
 
     obstacle: str
@@ -53,8 +52,7 @@ class UnavailableRoute:
         return DeliveryResult(DeliveryStatus.FAILED, self.obstacle)
 
 
-@dataclass(frozen=True, slots=True)
-class AttachingRoute:
+class AttachingRoute(Record):
     """Gives another route a prompt's attachments in the best form that it takes."""
 
     route: PromptRoute

@@ -3,7 +3,6 @@
 import asyncio
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
-from dataclasses import replace
 
 from sot_tui.base.errors import UnreadableError
 from sot_tui.engine.client import EventTopic, ResumeRow
@@ -237,9 +236,9 @@ class PromptQueueWorker:
         if not stop and status.reported is State.BLOCKED:
             stop = route.QUESTION
         if not stop:
-            return replace(readiness, turn="")
+            return readiness.replace(turn="")
         # The keyboard has no id for a turn, so the stop's time stands in for one.
-        return replace(readiness, stop=stop, turn=readiness.turn or f"{stop} at {status.since}")
+        return readiness.replace(stop=stop, turn=readiness.turn or f"{stop} at {status.since}")
 
     def _pause_queue_if_turn_cut_short(self, queue: StoredPromptQueue, route_id: str) -> StoredPromptQueue:
         """Return the prompt queue, paused if the agent's last turn was cut short.
@@ -366,7 +365,7 @@ class PromptQueueWorker:
             )
         )
         if status is DeliveryStatus.DELIVERED:
-            self.readiness = replace(self.readiness, stop="")
+            self.readiness = self.readiness.replace(stop="")
             self._core.log_event(
                 EventTopic.ROW, f"from the queue: sent {name} a prompt of {len(prompt.text):,} characters"
             )

@@ -6,7 +6,6 @@ The worker has the environment of the dashboard that asked, and with it the user
 import asyncio
 import os
 from collections.abc import Awaitable, Callable, Mapping
-from dataclasses import replace
 from functools import partial
 from typing import Any
 
@@ -103,7 +102,7 @@ class PullRequestJobs:
             raise RefusedError("Cancelled")
         job = self._jobs[job_id]
         output = job.output if progress["output"] is None else tuple(progress["output"][-_OUTPUT_LINES:])
-        self._publish_job_update(replace(job, message=progress["step"], output=output))
+        self._publish_job_update(job.replace(message=progress["step"], output=output))
 
     async def _run_job(
         self,
@@ -124,7 +123,7 @@ class PullRequestJobs:
             try:
                 await on_done(result)
             finally:
-                self._publish_job_update(replace(result, id=job_id))
+                self._publish_job_update(result.replace(id=job_id))
                 self._cancelled.discard(job_id)
 
 

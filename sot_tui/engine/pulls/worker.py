@@ -5,7 +5,6 @@ the engine over a socket, like `merges/worker.py`. If the engine goes away, the 
 a push or merge that has begun is completed.
 """
 
-from dataclasses import replace
 from functools import partial
 from typing import Any
 
@@ -111,7 +110,7 @@ def _run_pull_request_task(engine: WorkerConnection, task: dict[str, Any]) -> Pu
     except NotOnGitHubError as error:
         return PullRequestJobProgress(done=True, succeeded=False, message=error.message, cause=NO_GITHUB_REMOTE)
     quoted_lines = len(conversation.last_answer.splitlines())
-    return PullRequestJobProgress(done=True, plan=replace(build_pull_request_preview(plan), quoted_lines=quoted_lines))
+    return PullRequestJobProgress(done=True, plan=build_pull_request_preview(plan).replace(quoted_lines=quoted_lines))
 
 
 if __name__ == "__main__":

@@ -1,7 +1,6 @@
 """Handlers of the commands that read an agent's changes, and store the user's review and a project's settings."""
 
 import os
-from dataclasses import replace
 from functools import partial
 
 from sot_tui.agents.definition import expand_home
@@ -51,7 +50,7 @@ async def _load_review(context: CommandContext, command: LoadReview) -> SavedCod
 async def _read_diff(context: CommandContext, command: ReadDiff) -> DiffResult:
     result = await context.get(ReviewService).read_diff(command)
     advice = await context.in_thread(explain_missing_folder, command.folder) if result.error else None
-    return replace(result, error=advice) if advice else result
+    return result.replace(error=advice) if advice else result
 
 
 @command_handler(ReadFileLinesForDiff, rescan=False)

@@ -6,7 +6,6 @@ A preview sends no commit.
 
 import os
 from collections.abc import Sequence
-from dataclasses import replace
 
 from sot_tui.agents.prompts.attachments import AttachmentStore
 from sot_tui.base.errors import RefusedError
@@ -39,8 +38,7 @@ def forward_plan(server: Server, request: PlanTasks, draft: TaskPlan, attachment
         _upload_attachments(server, attachment_tags)
     survey = sending.survey_copy(server, link, question)
     is_current = survey.tip == branch.commit
-    forwarded = replace(
-        _translate_paths(request, link, draft.tasks[0].root),
+    forwarded = _translate_paths(request, link, draft.tasks[0].root).replace(
         machine="",
         caller_pid=0,
         base=branch.name if survey.commits else "",
@@ -60,11 +58,11 @@ def forward_plan(server: Server, request: PlanTasks, draft: TaskPlan, attachment
     warnings = tuple(warning for warning in warnings if warning not in repeated)
     if plan.base and not is_current:
         unsent = pluralize(first_copy.count_unsent_commits(branch, survey), "new commit")
-        plan = replace(plan, base=f"your {branch.name}, which is sent with the plan ({unsent})")
+        plan = plan.replace(base=f"your {branch.name}, which is sent with the plan ({unsent})")
     if plan.reading and draft.reading:  # the list keeps its path and text as they are here
         source = draft.reading.source.replace(run=plan.reading.source.run, nested=plan.reading.source.nested)
-        plan = replace(plan, reading=plan.reading.replace(source=source))
-    return replace(plan, warnings=warnings)
+        plan = plan.replace(reading=plan.reading.replace(source=source))
+    return plan.replace(warnings=warnings)
 
 
 def _preview_without_copy(server: Server, branch: ProjectBranch, draft: TaskPlan) -> TaskPlan:
@@ -72,8 +70,7 @@ def _preview_without_copy(server: Server, branch: ProjectBranch, draft: TaskPlan
     files = secrets.list_copied_files(branch.project)
     survey = server.survey(SurveyQuestion(folder, branch.name, files.sendable))
     about_list = (warning for warning in draft.warnings if warning.topic not in {FILES.topic, SETUP.topic})
-    return replace(
-        draft,
+    return draft.replace(
         message=f"The first plan creates {folder} there. Only then are its agents and its set-up examined.",
         base=f"your {branch.name}, which is sent with the plan",
         warnings=(*plan_warnings.warn_of_copy(server, branch, files, survey), *_warn_of_files(draft), *about_list),
@@ -96,10 +93,10 @@ def _upload_attachments(server: Server, tags: Sequence[str]) -> None:
 def _translate_paths(request: PlanTasks, link: Link, root: str) -> PlanTasks:
     """Name the tasks' folder and the list's file as they are in the copy. The list's text is home's."""
     is_package = root.startswith(f"{link.project}/")
-    request = replace(request, root=link.copy + (root.removeprefix(link.project) if is_package else ""))
+    request = request.replace(root=link.copy + (root.removeprefix(link.project) if is_package else ""))
     source = request.source
     if source and source.path:
-        request = replace(request, source=source.replace(path=os.path.join(link.copy, source.path)))
+        request = request.replace(source=source.replace(path=os.path.join(link.copy, source.path)))
     return request
 
 

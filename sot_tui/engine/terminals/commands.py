@@ -7,7 +7,6 @@ existing one is switched to it. All possible checks run before a running agent i
 import asyncio
 import os
 from collections.abc import Iterable, Mapping
-from dataclasses import replace
 from functools import partial
 
 from sot_tui.agents import abilities, catalog, conversations
@@ -99,8 +98,8 @@ async def _prepare_and_start_terminal(context: CommandContext, rows: RowManager,
     if isinstance(worktree, TerminalRequestRefused):
         return build_refusal_result(worktree)
     log_warnings(context.core, (f"{worktree.path}: {error}" for error in worktree.errors))
-    result = await start_terminal(context.core, rows, replace(command, root=worktree.path), past_env)
-    return replace(result, worktree=worktree.path, base=worktree.base, warnings=(*worktree.errors, *result.warnings))
+    result = await start_terminal(context.core, rows, command.replace(root=worktree.path), past_env)
+    return result.replace(worktree=worktree.path, base=worktree.base, warnings=(*worktree.errors, *result.warnings))
 
 
 @command_handler(command_types.OpenShell, log=EventTopic.ROW)
@@ -128,7 +127,7 @@ async def _open_shell(context: CommandContext, command: command_types.OpenShell)
         for existing in rows.list_rows():
             if existing.beside == wanted.beside and await can_take_command(rows.screens, existing):
                 return StartRowResult(succeeded=True, message="", row=existing.id)
-        shell = await rows.create_terminal(replace(wanted, caller_pid=command.caller_pid, size=command.size))
+        shell = await rows.create_terminal(wanted.replace(caller_pid=command.caller_pid, size=command.size))
     if isinstance(shell, TerminalRequestRefused):
         return build_refusal_result(shell)
     return StartRowResult(succeeded=True, message=f"opened a shell in {shell.cwd}", row=shell.id)
@@ -270,7 +269,7 @@ def validate_and_fill_resume_request(
             "no_conversation", f"Its arguments could not be read: {error.filename}: {error.strerror}"
         )
     account = accounts.get(past.folder, "")
-    return replace(request, root=root, agent_name=handle, account=account, arguments=request.arguments or extra)
+    return request.replace(root=root, agent_name=handle, account=account, arguments=request.arguments or extra)
 
 
 def _find_terminal_to_restart(

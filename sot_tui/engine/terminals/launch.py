@@ -8,8 +8,9 @@ import shlex
 import uuid
 from collections.abc import Mapping
 from contextlib import suppress
-from dataclasses import dataclass, field, replace
 from functools import partial
+
+from msgspec import field
 
 from sot_tui.agents import arguments, catalog, chosen_model, conversations, custom_agents, permission_modes
 from sot_tui.agents.adapters.lookup import get_adapter
@@ -28,6 +29,7 @@ from sot_tui.agents.talk.row_briefing import (
 )
 from sot_tui.base import paths
 from sot_tui.base.errors import SotError
+from sot_tui.base.records import Record
 from sot_tui.comm import names
 from sot_tui.engine.terminals import sandboxing
 from sot_tui.engine.terminals.environment import deny_rules
@@ -53,8 +55,7 @@ _JOIN_FIRST = 'bin=$1 name=$2; shift 2; "$bin" join --name "$name"; exec "$@"'
 """Wrapper for an agent without a join hook: joins under the row's handle, then replaces itself with the agent."""
 
 
-@dataclass(frozen=True, slots=True)
-class LaunchPlan:
+class LaunchPlan(Record):
     """The command line, environment and conversation for one start of an agent."""
 
     argv: tuple[str, ...]
@@ -402,7 +403,7 @@ def prepare_launch(
             home, paths.row_folder(environ, row.id), row.agent, launch.conversation, row.past.folder
         )
     for_setup = {COMMANDS_VARIABLE: environ.get(COMMANDS_VARIABLE, "")} if prefix else {}
-    return replace(launch, argv=(*prefix, *launch.argv), environ=launch.environ | for_setup)
+    return launch.replace(argv=(*prefix, *launch.argv), environ=launch.environ | for_setup)
 
 
 def _prepare_fork(home: CommHome, row: Row, launch: LaunchPlan, row_folder: str) -> LaunchPlan:
@@ -421,7 +422,7 @@ def _prepare_fork(home: CommHome, row: Row, launch: LaunchPlan, row_folder: str)
     if not fork:
         return launch
     argv = forks.resume_instead_of_forking(definition, launch.argv, row.past.id, fork)
-    return replace(launch, argv=argv, conversation=fork)
+    return launch.replace(argv=argv, conversation=fork)
 
 
 def _store_start(home: CommHome, row: Row, launch: LaunchPlan, row_folder: str) -> None:

@@ -9,7 +9,6 @@ them in a thread.
 import os
 import time
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import replace
 
 from sot_tui.agents import arguments, catalog, custom_agents, permission_modes
 from sot_tui.agents.definition import expand_home
@@ -59,7 +58,7 @@ def convert_command_to_agent_request(
     definition = arguments.find_interactive_agent_in_command(request.command, tables)
     if definition is None:
         return request, ""
-    return replace(request, agent=definition.key, command=(), arguments=request.command[1:]), request.command[0]
+    return request.replace(agent=definition.key, command=(), arguments=request.command[1:]), request.command[0]
 
 
 def plan_new_terminal(
@@ -167,17 +166,17 @@ def list_folder_completions(environ: Mapping[str, str], fleet: Fleet, prefix: st
         tuple(_list_recent_unoccupied_projects(fleet)),
         tuple(name for name, _ in agent_accounts.list_accounts(environ)),
     )
-    result = replace(
-        result, agents=launch.list_available_agents(custom_agents.load_agent_definitions(Disk(), environ), environ)
+    result = result.replace(
+        agents=launch.list_available_agents(custom_agents.load_agent_definitions(Disk(), environ), environ)
     )
     if not typed.startswith("/"):
-        return replace(result, error="a folder is named by its whole path: it begins with / or ~" if typed else "")
+        return result.replace(error="a folder is named by its whole path: it begins with / or ~" if typed else "")
     parent, _, name_prefix = typed.rpartition("/")
     try:
         matches = sorted(_list_subfolders_with_prefix(parent or "/", name_prefix), key=str.lower)
     except OSError as error:
-        return replace(result, error=f"{parent or '/'}: {error.strerror}")
-    return replace(result, names=tuple(f"{parent}/{name}" for name in matches[:FOLDERS_LIMIT]))
+        return result.replace(error=f"{parent or '/'}: {error.strerror}")
+    return result.replace(names=tuple(f"{parent}/{name}" for name in matches[:FOLDERS_LIMIT]))
 
 
 def suggest_project_and_unused_worktrees(
@@ -191,22 +190,22 @@ def suggest_project_and_unused_worktrees(
     if start_checks.check_folder_path_valid(folder):
         return result
     project = session_identity.find_project(home, {}, folder)
-    result = replace(result, project=project.root, in_git=os.path.lexists(f"{project.folder}/.git"))
-    result = replace(result, can_share=sharing.can_be_shared(project.folder))
+    result = result.replace(project=project.root, in_git=os.path.lexists(f"{project.folder}/.git"))
+    result = result.replace(can_share=sharing.can_be_shared(project.folder))
     taken = _find_folders_with_running_agent(fleet)
     unused = [
         path
         for path in worktrees.list_created_worktrees(project.folder)
         if path.isprintable() and os.path.realpath(path) not in taken
     ]
-    result = replace(result, recent=tuple(dict.fromkeys((*result.recent, *unused[:FOLDERS_LIMIT]))))
+    result = result.replace(recent=tuple(dict.fromkeys((*result.recent, *unused[:FOLDERS_LIMIT]))))
     try:
         defaults = start_defaults.read_start_defaults(home, environ, project.root)
     except SotError as error:
-        return replace(result, error=error.message)
-    result = replace(result, prefers_worktree=defaults.worktree and not split_worktree_path(project.root)[0])
-    result = replace(result, prefers_sandbox=defaults.sandbox)
-    return replace(result, last_agent=defaults.agent, arguments=tuple(defaults.arguments.items()))
+        return result.replace(error=error.message)
+    result = result.replace(prefers_worktree=defaults.worktree and not split_worktree_path(project.root)[0])
+    result = result.replace(prefers_sandbox=defaults.sandbox)
+    return result.replace(last_agent=defaults.agent, arguments=tuple(defaults.arguments.items()))
 
 
 def _list_subfolders_with_prefix(parent: str, prefix: str) -> Iterable[str]:

@@ -8,7 +8,7 @@ import re
 from collections.abc import Container
 from enum import Enum
 
-from sot_tui.engine.command_types.frozen_dataclass import frozen
+from sot_tui.base.records import Record
 lazy from sot_tui.agents.conversations import PastConversation
 lazy from sot_tui.agents.sessions.session import Session
 
@@ -40,8 +40,7 @@ STARTUP_CONCURRENCY = 4
 """The number of rows adopted or resumed concurrently at daemon startup (docs/reference/socket.md)."""
 
 
-@frozen
-class Row:
+class Row(Record):
     """An agent terminal: one agent or shell in one project folder, with its saved settings and last known state."""
 
     id: str
@@ -137,8 +136,7 @@ def generate_run_id(now: float, random: bytes) -> str:
     return "-".join((text[:8], text[8:12], text[12:16], text[16:20], text[20:]))
 
 
-@frozen
-class TerminalRequestRefused:
+class TerminalRequestRefused(Record):
     """The reason why a request about a terminal was refused. Nothing was changed."""
 
     code: str
@@ -149,8 +147,7 @@ class TerminalRequestRefused:
     """See `StartRowResult.cause`."""
 
 
-@frozen
-class NewTerminalSpec:
+class NewTerminalSpec(Record):
     """The parameters for creating an agent terminal (docs/reference/socket.md)."""
 
     label: str

@@ -7,7 +7,6 @@ change to a row is made under that row's lock. The registry lock is only taken i
 import asyncio
 from collections.abc import Callable, Mapping
 from contextlib import suppress
-from dataclasses import replace
 from typing import Any
 
 from sot_tui.agents import catalog, custom_agents
@@ -60,7 +59,7 @@ class RowManager:
         self._environ = dict(environ)
         self._blocking = blocking
         self._log = log
-        self.engine_info = replace(engine_info, path=environ.get("PATH", ""))
+        self.engine_info = engine_info.replace(path=environ.get("PATH", ""))
         self._store = TerminalRecordStore(home, environ, engine_info.host)
         self._table = RowTable(self._store, blocking)
         self.capsules = CapsuleManager(
@@ -166,7 +165,7 @@ class RowManager:
         environ = caller_env or await self.capsules.resolve_agent_environment(spec.caller_pid)
         if not spec.agent:
             definition = catalog.DEFAULT if spec.autostart_claude else catalog.SHELL
-            spec = replace(spec, agent=definition.key)
+            spec = spec.replace(agent=definition.key)
         shell = await self.capsules.read_shell(environ, spec)
         await self.reload_definitions()
         # One creation at a time, or two requests could pass the checks for the same folder or address.

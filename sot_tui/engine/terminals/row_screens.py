@@ -2,8 +2,8 @@
 
 from collections.abc import Callable
 from contextlib import suppress
-from dataclasses import dataclass
 
+from sot_tui.base.records import Record
 from sot_tui.engine.terminals.capsule.capsule_client import CapsuleUnreachable, wait_for_stable_screen
 from sot_tui.engine.terminals.capsule.write_results import WriteRefused, WriteResult, WriteUnanswered
 from sot_tui.engine.terminals.row import (
@@ -19,8 +19,7 @@ lazy from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
 lazy from sot_tui.wake.default_colours import DefaultColours
 
 
-@dataclass(frozen=True, slots=True)
-class TerminalInputResult:
+class TerminalInputResult(Record):
     """The result of typing into an agent's terminal: the number of bytes, and whether Enter was sent."""
 
     count: int

@@ -3,7 +3,7 @@
 import asyncio
 from collections import deque
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from typing import Any
 
 lazy from sot_tui.engine.executors import ThreadRunner
@@ -49,14 +49,14 @@ class RowTable:
 
     async def save_changes(self, managed: ManagedTerminal, **changes: Any) -> None:
         """Save changes to an agent terminal's settings, and apply them in memory only if that succeeds."""
-        updated = replace(managed.row, **changes)
+        updated = managed.row.replace(**changes)
         await self._blocking(lambda: self._store.save(updated))
         # Other fields may have changed during the save, so `updated` itself could be out of date.
-        managed.row = replace(managed.row, **changes)
+        managed.row = managed.row.replace(**changes)
 
     def update(self, managed: ManagedTerminal, **changes: object) -> None:
         """Change fields of a terminal in memory, and notify the listeners if anything changed."""
-        updated = replace(managed.row, **changes)  # type: ignore[arg-type]  # the names are those of a row
+        updated = managed.row.replace(**changes)
         if updated != managed.row:
             managed.row = updated
             if self.by_id.get(updated.id) is managed:

@@ -6,7 +6,6 @@ call them in a thread.
 
 import os
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import replace
 
 from sot_tui.agents import arguments, catalog
 from sot_tui.agents.installed import AgentUnavailable
@@ -99,7 +98,7 @@ def _build_companion_shell_record(
         home, environ, names.slugify(spec.label), {row.id for row in existing}, SIDE_SHELL_SUFFIX
     )
     row = Row(id=row_id, slug=row_id, label=f"{spec.label} shell", root=spec.root, created=int(home.clock.now()))
-    return replace(row, folder=spec.folder, beside=spec.beside, phase=TerminalPhase.STARTING)
+    return row.replace(folder=spec.folder, beside=spec.beside, phase=TerminalPhase.STARTING)
 
 
 def _choose_slug(spec: NewTerminalSpec, existing: Sequence[Row]) -> str:
@@ -137,7 +136,7 @@ def _resolve_address_conflict(
         if other.agent == row.agent
     )
     if joins_as and launch.generate_default_agent_address(row, joins_as, engine_info) in other_handles:
-        return replace(row, agent_name=tiers[-1])
+        return row.replace(agent_name=tiers[-1])
     return row
 
 

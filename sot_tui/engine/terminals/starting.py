@@ -1,7 +1,6 @@
 """Starts an agent in a new terminal, in a folder that exists."""
 
 from collections.abc import Iterable, Mapping
-from dataclasses import replace
 
 from sot_tui.base.errors import SotError
 from sot_tui.base.paths import split_worktree_path
@@ -31,7 +30,7 @@ async def start_terminal(
         plan = await core.pool.run(new_row.plan_new_terminal, home, environ, command, rows.list_rows())
         if isinstance(plan, TerminalRequestRefused):
             return build_refusal_result(plan)
-        row = await rows.create_terminal(replace(new_row.build_terminal_spec(plan, command), program=program), kept_env)
+        row = await rows.create_terminal(new_row.build_terminal_spec(plan, command).replace(program=program), kept_env)
         lost_races = {"handle_in_use", "label_in_use"} if plan.shares_folder else {"handle_in_use"}
         if not tries or not isinstance(row, TerminalRequestRefused) or row.code not in lost_races:
             break
@@ -39,8 +38,8 @@ async def start_terminal(
         occupant = await core.pool.run(sharing.find_occupant, rows.list_rows(), plan.project.root)
         if occupant and row.code in {"duplicate_root", "label_in_use"}:
             handle = rows.addresses.get_mail_address(occupant)
-            row = replace(
-                row, message=spawning.explain_occupied_folder(occupant.root, occupant.label, occupant.id, handle)
+            row = row.replace(
+                message=spawning.explain_occupied_folder(occupant.root, occupant.label, occupant.id, handle)
             )
         return build_refusal_result(row)
     log_warnings(core, await core.pool.run(spawning.preregister_agent_address, home, plan, row.id, row.agent))

@@ -8,7 +8,6 @@ only once, at startup.
 import json
 import os
 from collections.abc import Mapping
-from dataclasses import replace
 from typing import Any
 
 from sot_tui.agents import catalog
@@ -206,7 +205,7 @@ def resolve_duplicate_addresses(rows: list[Row], registered: Mapping[str, str]) 
         if row.agent_handle:
             declared.setdefault(row.agent_handle, []).append(row)
     return [
-        replace(row, agent_handle="")
+        row.replace(agent_handle="")
         if len(declared.get(row.agent_handle, ())) > 1 and registered.get(row.agent_handle) != row.id
         else row
         for row in rows

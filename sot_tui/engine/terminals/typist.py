@@ -9,7 +9,6 @@ The user's keys and interrupts go past the typist, and never wait for it. Nothin
 
 import asyncio
 from collections.abc import AsyncIterator
-from dataclasses import dataclass
 from typing import Protocol
 
 from sot_tui.base.records import Record
@@ -44,13 +43,11 @@ class _TerminalAccess(Protocol):
     async def take_back_text(self, key: str) -> None: ...
 
 
-@dataclass(frozen=True, slots=True)
-class Answerable:
+class Answerable(Record):
     """The screen is up to date, so a dialog on it is still open."""
 
 
-@dataclass(frozen=True, slots=True)
-class NotAnswerable:
+class NotAnswerable(Record):
     reason: str
 
 

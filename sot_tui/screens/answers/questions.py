@@ -1,7 +1,6 @@
 """The data model for an agent's question, whether sent by its hook or server or read from its terminal."""
 
 from collections.abc import Sequence
-from dataclasses import replace
 from itertools import pairwise
 
 from sot_tui.agents.channels import effects
@@ -137,7 +136,7 @@ def _classify_answer_option(request: PendingAgentRequest, index: int) -> str:
 
 def question_from_dialog(dialog: TerminalDialogContent) -> AgentQuestion:
     """Build the question for a dialog in an agent's terminal. Every line is kept, as text or as an answer label."""
-    shown = replace(dialog, lines=dialog.exact_lines or dialog.lines)
+    shown = dialog.replace(lines=dialog.exact_lines or dialog.lines)
     if dialog.labels:
         lines = shown.lines
         labels = dialog.labels

@@ -10,7 +10,6 @@ import errno
 import threading
 from collections import deque
 from collections.abc import Callable
-from dataclasses import replace
 from time import monotonic
 
 from sot_tui.agents.transcripts.reading.entries import (
@@ -78,7 +77,7 @@ class RemoteTranscriptReader(TranscriptReader):
     def read_page_before(self, position: int | None) -> TranscriptPage:
         with self._lock:
             self._raise_stored_error()
-            request = replace(self._log, position=position)
+            request = self._log.replace(position=position)
             page = (
                 self._take_fetched_page_or_request_it(request)
                 if position is None
@@ -89,20 +88,20 @@ class RemoteTranscriptReader(TranscriptReader):
                 raise PageNotReadyError
             # Request the next page before the user scrolls to it.
             if page.has_more and self._find_cached_page_before(page.start) is None:
-                self._schedule_page_fetch(replace(self._log, position=page.start))
+                self._schedule_page_fetch(self._log.replace(position=page.start))
             return page
 
     def read_page_after(self, position: int) -> TranscriptPage:
         with self._lock:
             self._raise_stored_error()
-            request = replace(self._log, position=position, forward=True)
+            request = self._log.replace(position=position, forward=True)
             page = self._find_cached_page_after(position)
             if page is None:
                 self._schedule_page_fetch(request)
                 if self._find_cached_page_before(position) is None:  # after a jump, the lines above are needed too
-                    self._schedule_page_fetch(replace(self._log, position=position))
+                    self._schedule_page_fetch(self._log.replace(position=position))
                 raise PageNotReadyError
-            request = replace(request, position=page.end)
+            request = request.replace(position=page.end)
             if page.has_more and self._find_cached_page_after(page.end) is None:
                 self._schedule_page_fetch(request)
             elif not page.has_more and self._may_have_grown and request not in self._pending:
@@ -116,13 +115,13 @@ class RemoteTranscriptReader(TranscriptReader):
             find_cached = self._find_cached_page_after if direction > 0 else self._find_cached_page_before
             cached = None if position is None else find_cached(position)
             return cached or self._take_fetched_page_or_request_it(
-                replace(self._log, position=position, forward=direction > 0, query=query)
+                self._log.replace(position=position, forward=direction > 0, query=query)
             )
 
     def find_line_offset(self, line: int) -> int:
         with self._lock:
             self._raise_stored_error()
-            return self._take_fetched_page_or_request_it(replace(self._log, forward=True, line=line)).start
+            return self._take_fetched_page_or_request_it(self._log.replace(forward=True, line=line)).start
 
     def _find_cached_page_before(self, position: int) -> TranscriptPage | None:
         if position <= 0:
@@ -174,7 +173,7 @@ class RemoteTranscriptReader(TranscriptReader):
 
     async def _fetch_page(self, request: ReadConversationPage) -> None:
         identity = self.file_identity
-        reply = await self._client.run_command(replace(request, file_identity=identity))
+        reply = await self._client.run_command(request.replace(file_identity=identity))
         with self._lock:
             self._pending.discard(request)
             try:

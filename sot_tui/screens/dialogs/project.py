@@ -6,7 +6,6 @@ once the scripts that they run have been shown.
 
 import asyncio
 import os
-from dataclasses import replace
 from typing import Any
 
 from msgspec.structs import asdict
@@ -240,7 +239,7 @@ class ProjectDialog(YesNoDialog[bool]):
         when = self._when.selected_key
         choices = (when != "merge", when == "untested") if self._when.is_attached else ()
         command = AnswerProjectQuestion(self._question.folder, answer, *choices)
-        command = replace(command, try_base=self._tries_base)
+        command = command.replace(try_base=self._tries_base)
         outcome = await self.machine_state.client.run_command(command)
         if not outcome.succeeded:
             self._show_error(outcome.message)

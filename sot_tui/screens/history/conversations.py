@@ -2,7 +2,6 @@
 
 import os
 from collections.abc import Callable
-from dataclasses import replace
 from functools import partial
 
 lazy from textual.app import App
@@ -50,7 +49,7 @@ class ConversationHistoryScreen(HistoryBrowser):
             may_index=may_index,
         )
         while True:
-            results = await self.machine_state.client.run_command(replace(search, offset=len(hits)))
+            results = await self.machine_state.client.run_command(search.replace(offset=len(hits)))
             if results.error:
                 self.show_failure(results.error)
                 return

@@ -4,7 +4,6 @@ Asks the user how to proceed if, for example, its folder is in use or its worktr
 """
 
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
 from functools import partial
 
 from sot_tui.agents.conversations import PastConversation
@@ -102,7 +101,7 @@ async def _start_agent_resuming_conversation(
         if not folder:
             return ""
         return await _start_agent_resuming_conversation(
-            screen, replace(original, root=folder), past, worktree_name, may_move=False
+            screen, original.replace(root=folder), past, worktree_name, may_move=False
         )
     if not result.succeeded:
         machine_state.show_error(result.message)
@@ -144,7 +143,7 @@ async def _choose_resume_folder(
             ConfirmDialog(screen.machine_state, "Its worktree was removed", lines, "Continue", focus_confirm=True)
         ):
             return None
-        request = replace(request, root=repository)
+        request = request.replace(root=repository)
     folders = await machine_state.client.run_command(ListFolders(request.root))
     if not folders.project:
         missing_message = f"Its folder is not there. Create it to continue: {request.root}"
@@ -162,7 +161,7 @@ async def _choose_resume_folder(
     has_shell = any(other.beside == row.id for other in machine_state.fleet.rows.values())
     if has_shell or row.agent != request.agent:
         return request  # the engine replaces the ended row and keeps the shell
-    return replace(request, instead_of=row.id)
+    return request.replace(instead_of=row.id)
 
 
 async def _offer_to_create_resume_folder(screen: BaseScreen[None], old_folder: str, folder: str) -> str:
@@ -207,18 +206,18 @@ async def _ask_how_to_resume_in_occupied_folder(
         offer(
             "Worktree",
             "Continues in a new worktree, without the changes that are not committed.",
-            replace(request, worktree=worktree_name),
+            request.replace(worktree=worktree_name),
         )
     offer(
         Dangerous("Replace"),
         f"Ends {names[0]} and its idle shells, and continues in its place. No conversation is deleted.",
-        replace(request, instead_of=running[0].id),
+        request.replace(instead_of=running[0].id),
     )
     if folders.can_share:
         offer(
             "Share",
             "Continues in this folder too. The agents work on the same files.",
-            replace(request, shares_folder=True),
+            request.replace(shares_folder=True),
         )
     question = f"{' and '.join(names)} {'is' if len(names) == 1 else 'are'} already running in this folder"
     verbs = list(requests)

@@ -15,7 +15,7 @@ import zlib
 from collections import defaultdict
 from collections.abc import Callable, Collection, Mapping
 from contextlib import nullcontext
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.plurals import pluralize
@@ -307,7 +307,7 @@ class DraftStore:
             merge_batch=stored.merge_batch,
         )
         draft.saved_at = stored.at
-        draft.stored = replace(stored, at="", left=recipients)
+        draft.stored = stored.replace(at="", left=recipients)
         draft.stored_on = machine
         self._by_slot[slot] = draft
 
@@ -331,7 +331,7 @@ class DraftStore:
                 outcome = await self._client.run_command(SaveDraft(record))
         except asyncio.CancelledError:
             # Quitting cancels the app's workers, and `save_all` must not take this version for saved.
-            draft.stored = replace(record, text="")
+            draft.stored = record.replace(text="")
             raise
         if outcome.succeeded and previous_name:
             outcome = await self._delete_stored_draft(previous_name, previous_machine)

@@ -3,7 +3,6 @@
 import asyncio
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Sequence
-from dataclasses import replace
 
 from sot_tui.base.plurals import pluralize
 from sot_tui.comm.threads import group_broadcast_copies
@@ -68,7 +67,7 @@ class Conversations(Listing):
         if self._problems[machine]:  # unreadable does not mean gone, so the threads that are missing stay listed
             present = {summary.thread for summary in listed.threads}
             missing = (summary for summary in self._lists[machine].threads if summary.thread not in present)
-            listed = replace(listed, threads=(*listed.threads, *missing))
+            listed = listed.replace(threads=(*listed.threads, *missing))
         self._lists[machine] = listed
         entries = combine_threads(self._lists)
         book = AddressBook(machine)
@@ -117,7 +116,7 @@ class _FoundMessages(Listing):
             if batch.messages and machine in self.pending:  # a repeated search keeps the old hits until it is done
                 self._set_hits(machine, hits)
                 on_progress()
-            command = replace(command, position=batch.next)
+            command = command.replace(position=batch.next)
         if batch.next is not None:
             problems.insert(0, f"stopped at {MAX_RESULTS:,}; add words to narrow it down")
         self._problems[machine] = problems
@@ -128,7 +127,7 @@ class _FoundMessages(Listing):
         self._hits[machine] = [hit for hit in hits if hit.kind is not MessageKind.BROADCAST]
         for by_inbox in group_broadcast_copies(copies, lambda copy: copy.as_copy):
             copy = by_inbox.get(machine.fleet.operator) or next(iter(by_inbox.values()))
-            self._hits[machine].append(replace(copy, read=all(other.read for other in by_inbox.values())))
+            self._hits[machine].append(copy.replace(read=all(other.read for other in by_inbox.values())))
         self.entries = combine_hits(self._hits)
         self.entries.sort(key=lambda entry: (-entry.sent_at, entry.message.inbox, -entry.message.line))
 

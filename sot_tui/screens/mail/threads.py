@@ -9,7 +9,6 @@ import asyncio
 import heapq
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import replace
 from functools import partial
 from operator import attrgetter
 
@@ -203,8 +202,8 @@ async def _move_page(machine: MachineState, command: ReadThread, half: ThreadPag
     if is_whole or is_there or not half.messages:
         return half
     # For a line that it does not have, an engine goes by the time.
-    around = replace(half.messages[0], inbox="", line=0, at=format_timestamp(moment))
-    return await engine_calls.read_thread(machine, replace(command, around=around))
+    around = half.messages[0].replace(inbox="", line=0, at=format_timestamp(moment))
+    return await engine_calls.read_thread(machine, command.replace(around=around))
 
 
 def _join_pages(first: ThreadPage, second: ThreadPage, sent_at: Callable[[InboxMessage], float]) -> ThreadPage:

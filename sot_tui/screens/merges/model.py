@@ -1,6 +1,6 @@
 """The merge dialog's model: the merge plans, the user's choices, and the requests that they result in. No I/O."""
 
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 
 from sot_tui.base.records import Record
 from sot_tui.engine.client import (
@@ -143,7 +143,7 @@ class MergeDialogModel:
         agents = {preview.agent for previews in sent for preview in previews}
         error = f"Its project lands by pull request, so press {key_label_for('merge')} again afterwards"
         self.previews = tuple(
-            replace(preview, shown=None, error=error) if preview.agent in agents else preview
+            preview.replace(shown=None, error=error) if preview.agent in agents else preview
             for preview in self.previews
         )
 
@@ -168,7 +168,7 @@ class MergeDialogModel:
                 return True
             if old is None or new is None or old not in committing:
                 return False
-            committed = replace(old, head=new.head, commit_count=old.commit_count + 1, uncommitted="", files=new.files)
+            committed = old.replace(head=new.head, commit_count=old.commit_count + 1, uncommitted="", files=new.files)
             return new == committed
 
         if len(previews) != len(self.previews):

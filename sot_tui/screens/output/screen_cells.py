@@ -6,7 +6,6 @@ evicts a style or cell, equal cells look different and are sent again, which is 
 
 import re
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
 from functools import lru_cache
 from itertools import repeat
 from operator import attrgetter
@@ -15,6 +14,7 @@ from rich import cells as rich_cells
 lazy from rich.color import ColorSystem
 lazy from textual.strip import Strip
 
+from sot_tui.base.records import Record
 from sot_tui.screens import letters
 from sot_tui.screens.internals.widgets import get_sgr_codes
 
@@ -30,8 +30,7 @@ _FIRST_EMOJI = "\U0001f000"
 _HAS_UNCERTAIN_WIDTH = attrgetter("has_uncertain_width")
 
 
-@dataclass(frozen=True, eq=False, slots=True)
-class SgrStyle:
+class SgrStyle(Record, eq=False):
     """A text style as ANSI (SGR) escape parameters, split into the parts that a terminal can change separately."""
 
     attributes: str = ""
@@ -42,8 +41,7 @@ class SgrStyle:
     link: str = ""
 
 
-@dataclass(frozen=True, eq=False, slots=True)
-class OuterTerminalCell:
+class OuterTerminalCell(Record, eq=False):
     """One column of the user's terminal. The right half of a wide character has no text."""
 
     text: str

@@ -1,7 +1,6 @@
 """The corrections that the user can make to a plan. Each returns the request for the next preview. No I/O."""
 
 from collections.abc import Sequence
-from dataclasses import replace
 from typing import Any
 
 from sot_tui.agents import catalog
@@ -22,7 +21,7 @@ def _cycle[T](choices: Sequence[T], current: T) -> T:
 def change_list(request: PlanTasks, **changes: Any) -> PlanTasks:
     """Change these fields of the request's task list."""
     source = request.source or TaskList()
-    return replace(request, source=source.replace(**changes))
+    return request.replace(source=source.replace(**changes))
 
 
 def choose_next_run(request: PlanTasks, reading: ListReport) -> PlanTasks:
@@ -55,7 +54,7 @@ def list_modes(request: PlanTasks, plan: TaskPlan) -> list[str]:
 
 def choose_next_mode(request: PlanTasks, plan: TaskPlan) -> PlanTasks:
     modes = list_modes(request, plan)
-    return replace(request, mode=_cycle(modes, request.mode or modes[0]))
+    return request.replace(mode=_cycle(modes, request.mode or modes[0]))
 
 
 def _list_other_agents(request: PlanTasks, plan: TaskPlan) -> list[str]:
@@ -63,7 +62,7 @@ def _list_other_agents(request: PlanTasks, plan: TaskPlan) -> list[str]:
 
 
 def share_with_next_agent(request: PlanTasks, plan: TaskPlan) -> PlanTasks:
-    return replace(request, shared_with=_cycle(["", *_list_other_agents(request, plan)], request.shared_with))
+    return request.replace(shared_with=_cycle(["", *_list_other_agents(request, plan)], request.shared_with))
 
 
 def give_line_to_next_agent(request: PlanTasks, plan: TaskPlan, line: int) -> PlanTasks:
@@ -73,8 +72,8 @@ def give_line_to_next_agent(request: PlanTasks, plan: TaskPlan, line: int) -> Pl
         choices.append(request.agent)
     by_line = dict(request.agent_by_line)
     by_line[line] = _cycle(choices, by_line.get(line, ""))
-    return replace(request, agent_by_line=tuple((number, agent) for number, agent in by_line.items() if agent))
+    return request.replace(agent_by_line=tuple((number, agent) for number, agent in by_line.items() if agent))
 
 
 def choose_next_time_limit(request: PlanTasks) -> PlanTasks:
-    return replace(request, time_limit=_cycle(TIME_LIMITS, request.time_limit))
+    return request.replace(time_limit=_cycle(TIME_LIMITS, request.time_limit))

@@ -1,7 +1,5 @@
 """What the dashboard's plan proposes where the user has chosen nothing. The command line has no such defaults."""
 
-from dataclasses import replace
-
 from sot_tui.agents.permission_modes import SANDBOX
 lazy from sot_tui.engine.client import PlanTasks, TaskPlan
 
@@ -15,12 +13,12 @@ def fill_in_defaults(request: PlanTasks, plan: TaskPlan) -> PlanTasks:
     # The list's file may be edited before the user confirms, so keep the text that was read.
     read_text = plan.reading.source.text if plan.reading else ""
     if request.source and read_text:
-        request = replace(request, source=request.source.replace(text=read_text))
+        request = request.replace(source=request.source.replace(text=read_text))
     if request.time_limit is None and plan.time_limit is not None:
-        request = replace(request, time_limit=plan.time_limit if plan.is_time_limit_set else TIME_LIMITS[0])
+        request = request.replace(time_limit=plan.time_limit if plan.is_time_limit_set else TIME_LIMITS[0])
     if not request.tries and any(task.has_worktree for task in plan.tasks):
-        request = replace(request, tries=DEFAULT_TRIES)
+        request = request.replace(tries=DEFAULT_TRIES)
     # The engine may have taken the sandbox from the project's last plan.
     if any(agent.mode == SANDBOX for agent in plan.agents):
-        request = replace(request, mode=SANDBOX)
+        request = request.replace(mode=SANDBOX)
     return request

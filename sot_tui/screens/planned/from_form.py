@@ -1,6 +1,5 @@
 """Decides whether the start form's text is one task or a list, and takes it to its plan."""
 
-from dataclasses import replace
 from typing import Any
 
 from sot_tui.agents.permission_modes import SANDBOX
@@ -39,7 +38,7 @@ async def plan_from_form(screen: BaseScreen[Any], request: PlanTasks) -> str | U
     if is_list:
         source = task_list.TaskList(path=path) if path else task_list.TaskList(text)
         try:
-            listed = await _show_plan(screen, replace(request, tasks=(), source=source))
+            listed = await _show_plan(screen, request.replace(tasks=(), source=source))
         except RefusedError as error:
             question = ConfirmDialog(
                 machine, "This list cannot be planned. Make it one task?", (("Why", error.message),), "One task"
@@ -66,9 +65,9 @@ async def _show_plan(screen: BaseScreen[Any], request: PlanTasks) -> str | Unpla
         return Unplanned.CANCELLED
     # A copy has neither the newest commits nor the list as it is now, so its own project is planned and sent.
     if has_worktree and (own_folder := await find_sent_project(machine, request.root)):
-        request = replace(request, root=own_folder, machine=machine.name)
+        request = request.replace(root=own_folder, machine=machine.name)
         machine = machine.dashboard.local
-    plan = await machine.client.run_command(replace(request, preview=True))
+    plan = await machine.client.run_command(request.replace(preview=True))
     if not (plan.succeeded and (plan.tasks or (plan.reading and plan.reading.lines))):
         raise RefusedError(plan.message)
     if not screen.is_open:

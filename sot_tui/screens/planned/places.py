@@ -2,7 +2,6 @@
 
 import os
 from collections.abc import Callable
-from dataclasses import replace
 from typing import Any
 
 from sot_tui.base.records import Record
@@ -72,5 +71,5 @@ async def compare_with_own_project(asked: MachineState, request: PlanTasks, plan
     query = CompareWithClone(os.getcwd(), asked.name, task.project, task.base)
     if request.source and request.source.path:
         path = os.path.join(task.root, request.source.path).removeprefix(f"{task.project}/")
-        query = replace(query, list_path=path)
+        query = query.replace(list_path=path)
     return (await asked.dashboard.local.client.run_command(query)).warnings

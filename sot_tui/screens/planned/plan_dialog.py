@@ -4,7 +4,6 @@ Every correction changes the request, and the engine then makes the plan anew.
 """
 
 from collections.abc import Awaitable
-from dataclasses import replace
 from enum import Enum, auto
 
 from textual import on
@@ -129,7 +128,7 @@ class PlanDialog(PlanView[str | Unplanned]):
         if isinstance(row, ListLine):
             # A step belongs to the task above it, so count the tasks up to this line.
             tasks_so_far = [task for task in self._waits if task.line <= row.line]
-            self._revise(replace(self.request, shown=len(tasks_so_far)))
+            self._revise(self.request.replace(shown=len(tasks_so_far)))
         elif isinstance(row, PlanWarning):
             self._show_text("\n".join((f"{row.problem}.", f"{self._describe_remedy(row)}.", "", *row.output)))
 
@@ -173,7 +172,7 @@ class PlanDialog(PlanView[str | Unplanned]):
             name = server or await places.choose_machine(self, self._servers, self.request.machine)
             if name is None:
                 return
-            request = replace(self.request, machine=name)
+            request = self.request.replace(machine=name)
             self._asked_server = name
             self._redraw()
             with self.showing_refusal():
@@ -200,7 +199,7 @@ class PlanDialog(PlanView[str | Unplanned]):
     def action_settle(self) -> None:
         warning = self._warning
         if self._shown_issue:
-            self._revise(replace(self.request, issues=(*self.request.issues, self._shown_issue)))
+            self._revise(self.request.replace(issues=(*self.request.issues, self._shown_issue)))
         elif warning and (solution := plan_text.find_solution(warning, self.request)):
             self._run_job(self._settler.settle(warning, solution))
         elif warning:
@@ -251,7 +250,7 @@ class PlanDialog(PlanView[str | Unplanned]):
             as_read = self.reading.source
             source = source.replace(run=as_read.run, nested=as_read.nested)
         self.show_step(f"Sending to {self.request.machine} …" if self.request.machine else "")
-        plan = await machine_state.client.run_command(replace(self.request, source=source, awaits_base=awaits_base))
+        plan = await machine_state.client.run_command(self.request.replace(source=source, awaits_base=awaits_base))
         self.show_step("")
         if not plan.succeeded or not plan.tasks:
             self.show_error(format_command_failure("planned", plan.message, plan.code))

@@ -3,7 +3,6 @@
 import os
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
-from dataclasses import replace
 
 from textual import on
 from textual.containers import Horizontal, Vertical
@@ -107,13 +106,13 @@ class PlanView[T](YesNoDialog[T]):
         return places.list_servers(self.machine_state, self.plan)
 
     async def preview(self, request: PlanTasks) -> None:
-        plan = await self.machine_state.client.run_command(replace(request, preview=True))
+        plan = await self.machine_state.client.run_command(request.replace(preview=True))
         if not self.is_open:
             return
         if plan.succeeded:
             self._show_text(BRIEFING_START.join(filter(None, (plan.shown_text, plan.shown_briefing))))
             # These ask for something once, so the next preview must not repeat them.
-            self.show_plan(replace(request, shown=0, try_base=False, try_agent=""), plan)
+            self.show_plan(request.replace(shown=0, try_base=False, try_agent=""), plan)
         else:
             self.show_error(plan.message)
 

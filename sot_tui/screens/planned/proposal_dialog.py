@@ -1,7 +1,6 @@
 """The plan of a list that an agent has proposed. It also shows the list's whole text, which the user did not write."""
 
 import os
-from dataclasses import replace
 from typing import Any
 
 from sot_tui.agents import catalog
@@ -36,7 +35,7 @@ async def open_proposal(screen: BaseScreen[Any], line: AgentListEntry, proposal:
     )
     if await ask_if_due(screen, machine, request.root, for_new_worktree=True, needs_check=True) is False:
         return
-    plan = await machine.client.run_command(replace(request, preview=True))
+    plan = await machine.client.run_command(request.replace(preview=True))
     if not screen.is_open:
         return
     if plan.succeeded and plan.reading and plan.reading.lines:

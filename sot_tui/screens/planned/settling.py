@@ -1,6 +1,5 @@
 """Settles a plan's warnings: applies the solution that a warning's kind names."""
 
-from dataclasses import replace
 from typing import Any
 
 from sot_tui.agents.permission_modes import SANDBOX
@@ -41,7 +40,7 @@ class WarningSettler:
             else:
                 await self._ask_in_other_dialog(warning, solution)
                 # Each of those dialogs can change what the check does.
-                await view.preview(replace(view.request, try_base=bool(view.plan.base)))
+                await view.preview(view.request.replace(try_base=bool(view.plan.base)))
 
     def _correct_request(self, warning: PlanWarning, solution: Solution) -> PlanTasks | None:
         """Return None if the solution needs more than another request."""
@@ -49,17 +48,17 @@ class WarningSettler:
         plan = self._view.plan
         reading = self._view.reading
         corrected = {
-            Solution.USE_SANDBOX: replace(request, mode=SANDBOX),
-            Solution.LEAVE_SANDBOX: replace(request, mode=warning.mode),
+            Solution.USE_SANDBOX: request.replace(mode=SANDBOX),
+            Solution.LEAVE_SANDBOX: request.replace(mode=warning.mode),
             Solution.CHANGE_MODE: corrections.choose_next_mode(request, plan),
             Solution.RUN_IN_ORDER: corrections.change_list(request, run=IN_ORDER),
             Solution.RUN_IN_PHASES: corrections.change_list(request, run=PHASES),
             Solution.MAKE_NESTED_ITEMS_TASKS: corrections.choose_next_nesting(request, reading),
             Solution.LEAVE_OUT: corrections.toggle_line(request, reading, warning.line),
-            Solution.SEND_AS_COMMAND: replace(request, commands=True),
-            Solution.ATTACH_FILES: replace(request, attach_files=True),
-            Solution.TRY_AGENT: replace(request, try_agent=warning.agent),
-            Solution.TRY_AGENT_AGAIN: replace(request, try_agent=warning.agent),
+            Solution.SEND_AS_COMMAND: request.replace(commands=True),
+            Solution.ATTACH_FILES: request.replace(attach_files=True),
+            Solution.TRY_AGENT: request.replace(try_agent=warning.agent),
+            Solution.TRY_AGENT_AGAIN: request.replace(try_agent=warning.agent),
         }
         return corrected.get(solution)
 

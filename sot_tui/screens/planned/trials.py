@@ -1,7 +1,6 @@
 """Keeps an open plan up to date with the trials of its base and its agents. No key waits for it."""
 
 import asyncio
-from dataclasses import replace
 from typing import Protocol
 
 from sot_tui.agents.permission_modes import SANDBOX
@@ -32,7 +31,7 @@ async def follow_trials(machine: MachineState, dialog: OpenPlan) -> None:
             is_outdated or await _has_trial_ended(find_place(machine, dialog.request, shown).machine, shown)
         ):
             request = dialog.request
-            plan = await machine.client.run_command(replace(request, preview=True, try_base=begun_for != conditions))
+            plan = await machine.client.run_command(request.replace(preview=True, try_base=begun_for != conditions))
             begun_for = conditions
             # A correction that the user has made meanwhile must not be undone.
             is_outdated = dialog.request is not request or dialog.plan is not shown

@@ -1,7 +1,6 @@
 """Has the user answer an agent's own first questions, such as whether to trust the project. We never answer them."""
 
 import asyncio
-from dataclasses import replace
 from typing import Any
 
 from sot_tui.engine.client import CommandOutcome, CreateRow, ListFolders, OpenShell, PlanTasks, StopAgentTerminal
@@ -28,10 +27,10 @@ async def ask_for_trust(screen: BaseScreen[Any], request: PlanTasks, project: st
     machine = _find_machine(screen, request)
     start = CreateRow("", project, agent or request.agent, size=request.size)
     if start.agent == request.agent:
-        start = replace(start, account=request.account, arguments=request.arguments or ())
+        start = start.replace(account=request.account, arguments=request.arguments or ())
     else:  # an agent that takes only some tasks must not become the default
         remembered = await machine.client.run_command(ListFolders(project))
-        start = replace(start, arguments=dict(remembered.arguments).get(start.agent, ()), is_remembered=False)
+        start = start.replace(arguments=dict(remembered.arguments).get(start.agent, ()), is_remembered=False)
     result = await machine.client.run_command(start)
     advice = "Answer its question"
     if not result.succeeded:
@@ -63,7 +62,7 @@ async def _relay_questions(screen: BaseScreen[Any], request: PlanTasks, agent: s
         await asyncio.sleep(_POLL_SECS)
         line = machine.find_agent_list_entry(agent_id)
         if line is None or line.state is not State.BLOCKED:
-            plan = await screen.machine_state.client.run_command(replace(request, preview=True))
+            plan = await screen.machine_state.client.run_command(request.replace(preview=True))
             is_trusted = not any(TRUST.covers(warning) and warning.agent in {"", agent} for warning in plan.warnings)
             if (line and line.agent.end_reason) or not screen.is_open or is_trusted:
                 return True

@@ -6,7 +6,6 @@ messages from other agents.
 
 import re
 from collections.abc import Iterable
-from dataclasses import replace
 
 from sot_tui.agents.transcripts.reading.entries import ANSWER, MAIL, PROMPT, TranscriptEntry
 from sot_tui.base.records import Record
@@ -102,7 +101,7 @@ async def _read_from_start(client: EngineClient, request: ReadConversationPage) 
     entries: list[TranscriptEntry] = []
     position = 0
     for _ in range(_MAX_PAGES):
-        page = await client.run_command(replace(request, position=position, forward=True))
+        page = await client.run_command(request.replace(position=position, forward=True))
         entries += page.entries
         position = page.end
         exchanges = pair_prompts_with_answers(entries)
@@ -121,5 +120,5 @@ async def _read_last_exchange(client: EngineClient, request: ReadConversationPag
             return exchanges[-1]
         if not page.has_more:
             break
-        request = replace(request, position=page.start)
+        request = request.replace(position=page.start)
     return None

@@ -1,7 +1,5 @@
 """Fetches diffs and file contents from the engine of an agent's machine, and parses them for display."""
 
-from dataclasses import replace
-
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.records import Record
 from sot_tui.engine.client import DiffResult, EngineClient, ReadDiff, ReadFileLinesForDiff
@@ -90,7 +88,7 @@ class DiffLoader:
             return empty
         if older.status.version != empty.status.version:
             note = ""  # the files changed between the two reads, so the note may no longer be true
-        return replace(older, diff=older.diff.replace(note=note))
+        return older.replace(diff=older.diff.replace(note=note))
 
     async def load_file_lines(self, blob: str, start: int, count: int) -> tuple[str, ...]:
         """Return `count` lines of a file from index `start`, or all the rest for 0. Raises UnreadableError."""

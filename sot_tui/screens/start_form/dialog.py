@@ -4,8 +4,6 @@ The task becomes the agent's first prompt. An error is shown in the form, and th
 form's values are kept as a draft until it starts. Until the user chooses a location, it follows the folder.
 """
 
-from dataclasses import replace
-
 from textual import on, work
 from textual.containers import Horizontal, Vertical
 from textual.content import Content
@@ -267,14 +265,14 @@ class StartAgentDialog(Dialog[str]):
             return
         if where == WORKTREE:
             branch = "-".join(self._form.branch.split()).removeprefix(WORKTREE_BRANCH_PREFIX)
-            request = replace(request, worktree=branch or texts["branch"].placeholder, base=texts["base"].value.strip())
+            request = request.replace(worktree=branch or texts["branch"].placeholder, base=texts["base"].value.strip())
         else:
-            request = replace(request, shares_folder=self._suggestions.shares_folder)
+            request = request.replace(shares_folder=self._suggestions.shares_folder)
         self._fields.is_starting = True
         self._redraw("")
         # The app owns the worker, so that the new agent still gets its name if this dialog is closed.
         self.app.run_worker(
-            self._start_agent(replace(request, size=self._terminal_size)), group=OPENING, exit_on_error=False
+            self._start_agent(request.replace(size=self._terminal_size)), group=OPENING, exit_on_error=False
         )
 
     async def _start_agent(self, request: CreateRow) -> None:

@@ -2,7 +2,6 @@
 
 import os
 from collections.abc import Callable, Collection
-from dataclasses import replace
 
 from sot_tui.base.errors import RefusedError, UsageError
 from sot_tui.engine.client import REPLY_LOST, CreateRow, ListFolders, PlanTasks, StartRowResult
@@ -52,7 +51,7 @@ class AgentStarter:
         task = await self._confirm_command(request.task)
         if task is None:
             return None
-        request = replace(request, task=task)
+        request = request.replace(task=task)
         if (
             request.worktree
             and await ask_if_due(self._dialog, self._machine, request.root, for_new_worktree=True) is False
@@ -171,4 +170,4 @@ async def start_with_free_worktree_name(
         refused.add(request.worktree)
         if not result.is_name_taken or len(refused) >= _MAX_TRIES:
             return result
-        request = replace(request, worktree=suggest(refused))
+        request = request.replace(worktree=suggest(refused))

@@ -5,7 +5,6 @@ The chosen machine's engine completes folder names. Until the user types one, re
 
 import os
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import replace
 from functools import partial
 
 from textual.containers import Horizontal
@@ -169,7 +168,7 @@ class StartFormSuggestions:
         ):
             # A key becomes part of a click action, so another machine must not be free to choose it.
             agents = tuple(agent for agent in folders.agents if is_file_safe_handle(agent[0]))
-            self.folders = replace(folders, agents=agents)
+            self.folders = folders.replace(agents=agents)
             self.listed_path = typed
             self._on_folders_loaded()
             key = (machine.name, folders.project)

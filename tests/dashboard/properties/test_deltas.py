@@ -248,7 +248,7 @@ def orders(fleet: Fleet) -> list[list[str]]:
 
 
 def test_generated_fleets_cover_every_field() -> None:
-    assert set(Fleet._fields) == set(FIELDS)
+    assert set(Fleet.__struct_fields__) == set(FIELDS)
 
 
 @given_few_or_many(FLEET, FLEET, few=40, many=300)

@@ -1,6 +1,6 @@
 """Which needs are new, and what a terminal and a toast say of them."""
 
-from dataclasses import replace
+from copy import replace
 from typing import cast
 
 import pytest

@@ -1,7 +1,7 @@
 """The screens for mail and drafts send, delete and mark only what the user asked for, and show failures."""
 
 import asyncio
-from dataclasses import replace
+from copy import replace
 
 import pytest
 

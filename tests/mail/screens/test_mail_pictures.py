@@ -1,7 +1,7 @@
 """Pictures of the mail: reading, searching, writing, and what is not sent, at three sizes."""
 
 import asyncio
-from dataclasses import replace
+from copy import replace
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.engine.client import (

@@ -2,7 +2,7 @@
 
 import asyncio
 import base64
-from dataclasses import replace
+from copy import replace
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,7 @@
 """A draft stays stored until every recipient has it, reaches each once, and survives other windows."""
 
 import asyncio
-from dataclasses import replace
+from copy import replace
 
 import pytest
 

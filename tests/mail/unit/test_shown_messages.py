@@ -4,7 +4,7 @@ import fcntl
 import json
 import os
 import tempfile
-from dataclasses import replace
+from copy import replace
 from pathlib import Path
 
 import pytest

@@ -2,7 +2,7 @@
 
 import errno
 import json
-from dataclasses import replace
+from copy import replace
 from pathlib import Path
 
 import pytest

@@ -2,7 +2,7 @@
 
 import asyncio
 import os
-from dataclasses import replace
+from copy import replace
 from pathlib import Path
 from types import SimpleNamespace
 

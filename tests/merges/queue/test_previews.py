@@ -1,6 +1,6 @@
 """The previews that the engine makes for the merge dialog."""
 
-from dataclasses import replace
+from copy import replace
 from types import SimpleNamespace
 
 import pytest

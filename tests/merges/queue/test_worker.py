@@ -1,7 +1,7 @@
 """The worker runs a queued merge only as it was confirmed, and a retry after a kill lands and commits nothing twice."""
 
 import fcntl
-from dataclasses import replace
+from copy import replace
 from types import SimpleNamespace
 
 import pytest

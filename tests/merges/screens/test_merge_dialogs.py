@@ -1,7 +1,7 @@
 """The merge dialog and the queue's dialog on a scripted engine: what they queue, and which merge their keys act on."""
 
 from contextlib import asynccontextmanager
-from dataclasses import replace
+from copy import replace
 
 import pytest
 from textual.widgets import Input

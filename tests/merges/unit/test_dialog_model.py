@@ -1,6 +1,6 @@
 """The merge dialog's model: what it shows, and that it requests only that."""
 
-from dataclasses import replace
+from copy import replace
 
 import pytest
 

@@ -2,7 +2,7 @@
 
 import os
 from asyncio import sleep
-from dataclasses import replace
+from copy import replace
 from types import SimpleNamespace
 
 import pytest

@@ -7,7 +7,7 @@ import os
 import threading
 from collections import Counter
 from collections.abc import AsyncIterator, Callable
-from dataclasses import replace
+from copy import replace
 from pathlib import Path
 from typing import Any
 

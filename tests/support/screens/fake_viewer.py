@@ -36,7 +36,7 @@ class FakeViewer:
         self.copy: Callable[[str], None] = lambda _: None
 
     async def fetch_terminal_status(self) -> CapsuleStatus:
-        fields: dict[str, object] = dict.fromkeys(CapsuleStatus.__slots__, "")
+        fields: dict[str, object] = dict.fromkeys(CapsuleStatus.__struct_fields__, "")
         return CapsuleStatus(**{**fields, "sized_by": self.sized_by})  # type: ignore[arg-type]  # no other field is read
 
     async def fetch_screen_snapshot(self) -> TerminalSnapshot:

@@ -3,7 +3,7 @@
 import asyncio
 import os
 from collections.abc import Callable
-from dataclasses import replace
+from copy import replace
 from typing import Any, cast
 
 from sot_tui.base.clock import format_timestamp

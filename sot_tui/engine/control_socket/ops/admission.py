@@ -6,11 +6,11 @@ kernel has already verified the client's OS account, so the name in the hello gr
 rejected connection gets exactly one error and nothing else. This module does no I/O and keeps no state.
 """
 
-from dataclasses import dataclass
 from enum import StrEnum
 from typing import Any
 
 from sot_tui.base import about
+from sot_tui.base.records import Record
 from sot_tui.client import versions
 from sot_tui.client.machines import releases
 from sot_tui.client.rpc import PROTOCOL, DaemonFrame, format_payload_for_error
@@ -31,8 +31,7 @@ class ClientRole(StrEnum):
     LINK = "link"
 
 
-@dataclass(frozen=True, slots=True)
-class ClientHello:
+class ClientHello(Record):
     """How a client identifies itself in its first frame. The client chooses every string, so none is trusted."""
 
     client_id: str
@@ -51,8 +50,7 @@ class ClientHello:
     """Whether the client is on the machine `host`, and the connected process only relays for it."""
 
 
-@dataclass(frozen=True, slots=True)
-class HandshakeRejection:
+class HandshakeRejection(Record):
     """The error with which a connection is rejected."""
 
     code: str

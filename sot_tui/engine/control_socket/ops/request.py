@@ -6,8 +6,9 @@ No op does disk I/O on the event loop.
 """
 
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, field
 from typing import Any, Protocol
+
+from msgspec import field
 
 from sot_tui.base.records import Record
 from sot_tui.engine.control_socket.ops.command_receipts import RemoteCommandResultCache
@@ -70,8 +71,7 @@ class ConnectedClientRegistry(Protocol):
         """Return the status of this daemon's links to other machines."""
 
 
-@dataclass(frozen=True, slots=True)
-class OpContext:
+class OpContext(Record):
     """The parts of the daemon that control socket request handlers can use."""
 
     home: CommHome

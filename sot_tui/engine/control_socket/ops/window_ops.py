@@ -11,7 +11,6 @@ changes, so that it notices a dead connection.
 
 import asyncio
 import json
-from dataclasses import replace
 from functools import partial
 from typing import Any, cast
 
@@ -213,7 +212,7 @@ async def run_command(context: OpContext, request: OpRequest) -> OpReply:
         return denied
     if isinstance(command, UsesCallerEnvironment):
         # The pid comes from the kernel, whatever the command itself claims.
-        command = cast("Any", replace(command, caller_pid=request.peer.pid))
+        command = cast("Any", command.replace(caller_pid=request.peer.pid))
     if "once" in request.as_dict():
         return await _run_command_at_most_once(context, request, command, origin)
     outcome = await _run_command_for_peer(context, request.peer, command, origin)

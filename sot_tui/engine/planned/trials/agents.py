@@ -8,7 +8,6 @@ No trial is offered once a real task has run in the same way.
 import asyncio
 import os
 from collections.abc import Iterator
-from dataclasses import replace
 
 from sot_tui.agents.permission_modes import USUAL
 from sot_tui.base.errors import SotError, describe_error
@@ -105,8 +104,8 @@ class AgentTrials:
         agent = choice.agents[request.try_agent]
         title = f"Trial of {name_agent(agent.key)}"
         time_limit = int(2 * self._core.settings.config.get_seconds("check_secs"))  # for the set-up and the check
-        single = replace(request, source=None, tasks=(ListedTask(title),), when=NOW, time_limit=time_limit)
-        single = replace(single, tries=0, review=False, in_place=False, worktree="", name="", attach_files=False)
+        single = request.replace(source=None, tasks=(ListedTask(title),), when=NOW, time_limit=time_limit)
+        single = single.replace(tries=0, review=False, in_place=False, worktree="", name="", attach_files=False)
         (task,) = planning.draft_plan(self._core, choice.environments[agent.key], single, self._store.contents).tasks
         if _identify(agent) in self.list_running(task.project):
             return None

@@ -18,6 +18,7 @@ from msgspec.structs import asdict
 from sot_tui.agents import terminal_status
 from sot_tui.base import peers, processes
 from sot_tui.base.errors import SotError
+from sot_tui.base.records import Record
 from sot_tui.engine.terminals import last_screen
 from sot_tui.engine.terminals.capsule import capsule_protocol
 from sot_tui.engine.terminals.capsule.write_results import WriteRefused, Written
@@ -63,8 +64,7 @@ class CapsuleVersionMismatch(SotError):
         return CapsuleVersionMismatch, (self.message, self.version)
 
 
-@dataclass(frozen=True, slots=True)
-class CapsuleStatus:
+class CapsuleStatus(Record):
     """The fields that we use of a capsule's response to a status request."""
 
     pid: int
@@ -146,7 +146,7 @@ class CapsuleClient:
     async def fetch_terminal_status(self) -> CapsuleStatus:
         response = (await self._request_or_disconnect("status"))[0]
         try:
-            return CapsuleStatus(**{name: response[name] for name in CapsuleStatus.__slots__})
+            return CapsuleStatus(**{name: response[name] for name in CapsuleStatus.__struct_fields__})
         except LookupError as error:
             raise self._abort_connection(f"a status without {error}") from error
 

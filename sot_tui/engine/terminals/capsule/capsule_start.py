@@ -14,11 +14,11 @@ import subprocess
 import sys
 from collections.abc import Mapping
 from contextlib import suppress
-from dataclasses import dataclass
 
 from sot_tui.agents import conversations
 from sot_tui.base import paths, processes
 from sot_tui.base.errors import describe_error
+from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
 from sot_tui.engine.outcomes.missing_folders import explain_missing_folder
 from sot_tui.engine.terminals.capsule import capsule_protocol
@@ -37,8 +37,7 @@ _LOCK_EX_NB = 2 | 4
 """LOCK_EX | LOCK_NB for flock(2), the same on Linux and macOS."""
 
 
-@dataclass(frozen=True, slots=True)
-class CapsuleStartRequest:
+class CapsuleStartRequest(Record):
     folder: str
     """The row's folder."""
     run: str
@@ -50,13 +49,11 @@ class CapsuleStartRequest:
     resumes: bool
 
 
-@dataclass(frozen=True, slots=True)
-class CapsuleStarted:
+class CapsuleStarted(Record):
     pid: int
 
 
-@dataclass(frozen=True, slots=True)
-class CapsuleStartFailure:
+class CapsuleStartFailure(Record):
     reason: str
     row_locked: bool = False
     """Another capsule holds the row."""

@@ -3,23 +3,20 @@
 These stay inside the daemon. The capsule's response has an `error` or none, which `CapsuleClient` translates.
 """
 
-from dataclasses import dataclass
+from sot_tui.base.records import Record
 
 
-@dataclass(frozen=True, slots=True)
-class Written:
+class Written(Record):
     """The bytes are in the terminal. The agent may not have acted on them yet."""
 
 
-@dataclass(frozen=True, slots=True)
-class WriteRefused:
+class WriteRefused(Record):
     """The agent has got none of the bytes, so it is safe to try again."""
 
     reason: str
 
 
-@dataclass(frozen=True, slots=True)
-class WriteUnanswered:
+class WriteUnanswered(Record):
     """The capsule did not answer. The bytes may have arrived, so they must not be written again."""
 
 

@@ -7,12 +7,12 @@ sockets and secrets, and sot-tui's per-process variables.
 import os
 import re
 from collections.abc import Mapping
-from dataclasses import dataclass
 
 from sot_tui.agents import catalog
 from sot_tui.agents.definition import AgentDefinition, expand_home
 from sot_tui.base import paths
 from sot_tui.base.program import install_folder as commands_folder
+from sot_tui.base.records import Record
 from sot_tui.engine.terminals.environment.agent_accounts import choose_account
 from sot_tui.git import project_environment
 from sot_tui.git.shell.running import COMMANDS_VARIABLE, NEW_VARIABLE, NO_TMUX_SERVER
@@ -94,8 +94,7 @@ _TERMINAL = {"TERM": "xterm-256color", "COLORTERM": "truecolor"}
 """The terminal type that a capsule emulates."""
 
 
-@dataclass(frozen=True, slots=True)
-class EngineLocations:
+class EngineLocations(Record):
     """The engine's paths and host name, which are passed to every agent that it starts."""
 
     home: str

@@ -1,7 +1,7 @@
 """The states of our own terminals: dialogs, cut-off turns and unseen results, also across a restart."""
 
 import asyncio
-from dataclasses import replace
+from copy import replace
 
 import pytest
 

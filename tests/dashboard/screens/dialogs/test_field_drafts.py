@@ -1,6 +1,6 @@
 """Every dialog's text is back in the next dashboard, even if the last one closed before any pause in typing."""
 
-from dataclasses import replace
+from copy import replace
 
 import pytest
 from textual.widgets import Input

@@ -1,6 +1,6 @@
 """`j`, `k` and the mouse in the lists and long texts of dialogs."""
 
-from dataclasses import replace
+from copy import replace
 
 import pytest
 from textual.containers import VerticalScroll

@@ -5,7 +5,7 @@ import json
 import sqlite3
 from collections import defaultdict
 from contextlib import asynccontextmanager, closing
-from dataclasses import replace
+from copy import replace
 
 import pytest
 from rich.style import Style

@@ -2,13 +2,13 @@
 
 import subprocess
 import sys
-from dataclasses import MISSING, fields, is_dataclass
 from enum import Enum
 from typing import get_origin
 
 import pytest
+from msgspec import StructMeta
+from msgspec.structs import fields
 
-from sot_tui.base import json_values
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine import service
 from sot_tui.engine.client import COMMANDS, Command, CommandOutcome, CreateRow, SendMessage, SetAwayMode
@@ -27,13 +27,8 @@ WRITES = (
 
 def example(kind):
     """Build a value of a type, with only its required fields."""
-    if is_dataclass(kind):
-        return kind(
-            **{f.name: example(json_values.get_field_types(kind)[f.name]) for f in fields(kind) if f.default is MISSING}
-        )
-    if hasattr(kind, "_fields"):
-        types = json_values.get_field_types(kind)
-        return kind(*(example(types[name]) for name in kind._fields if name not in kind._field_defaults))
+    if isinstance(kind, StructMeta):
+        return kind(**{field.name: example(field.type) for field in fields(kind) if field.required})
     if get_origin(kind) is tuple:
         return ()
     return next(iter(kind)) if issubclass(kind, Enum) else kind()

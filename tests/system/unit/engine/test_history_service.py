@@ -1,7 +1,7 @@
 """The engine reads only listed conversations, and a search that stops early says so."""
 
 import os
-from dataclasses import replace
+from copy import replace
 
 import pytest
 

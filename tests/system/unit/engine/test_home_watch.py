@@ -1,7 +1,6 @@
 """What the watch saves, and that nothing is missed for it."""
 
 import asyncio
-import dataclasses
 import os
 import shutil
 from contextlib import asynccontextmanager
@@ -12,7 +11,6 @@ import pytest
 from sot_tui.comm import frames, inbox, mounts
 from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.engine.comm import home_watch
-from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.engine.executors import SingleThreadExecutor
 from sot_tui.engine.mail.mail_service import MailService
 from sot_tui.engine.mail.user_store import UserMailStore
@@ -89,22 +87,3 @@ def test_mailbox_that_is_not_due_is_counted_only_if_it_has_no_count_yet(home, tm
     inbox.append_lines(home, "a", frames.encode_frame("b", "a", "b", "hello", "2026-05-29T18:04:00Z"))
     assert not room.count_mail_in_changed_inboxes(["a"], ())
     assert room.count_mail_in_changed_inboxes(["a"], {"a"})["a"].unread == 1
-
-
-def test_frozen_class_behaves_like_a_frozen_dataclass():
-    @frozen
-    class One:
-        row: str
-        size: int = 1
-
-    @frozen
-    class Other(One):
-        pass
-
-    assert len({One("a"), One(size=1, row="a"), One("a", 2), Other("a")}) == 3
-    assert repr(dataclasses.replace(One("a"), size=2)) == "One(row='a', size=2)"
-    with pytest.raises(dataclasses.FrozenInstanceError):
-        One("a").size = 2
-    for placed, named in (((), {}), (("a", 1, 2), {}), (("a",), {"row": "b"}), (("a",), {"other": 1})):
-        with pytest.raises(TypeError, match="One takes each of these once: row, size"):
-            One(*placed, **named)

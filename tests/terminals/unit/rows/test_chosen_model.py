@@ -1,7 +1,7 @@
 """A restart keeps the model that the user last chose, and changes no other."""
 
 import json
-from dataclasses import replace
+from copy import replace
 from pathlib import Path
 
 import pytest

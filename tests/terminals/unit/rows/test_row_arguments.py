@@ -6,7 +6,7 @@ import shlex
 import sqlite3
 import time
 from contextlib import closing
-from dataclasses import replace
+from copy import replace
 from pathlib import Path
 
 import pytest

@@ -3,7 +3,7 @@
 import errno
 import os
 import tomllib
-from dataclasses import replace
+from copy import replace
 from pathlib import Path
 
 import pytest
