@@ -1,6 +1,7 @@
 """A minimal WebSocket client for JSON over a Unix socket.
 
-It exists because the command-line subcommands may only import the standard library.
+It never reads ahead, so the engine can wait for the socket to become readable. The `websockets` library would take
+messages off the socket before they are asked for, and is slow to import for a hook.
 """
 
 import base64

@@ -5,10 +5,11 @@ file is reported and never overwritten, and its terminal does not run. The files
 only once, at startup.
 """
 
-import json
 import os
 from collections.abc import Mapping
 from typing import Any
+
+lazy import tomlkit
 
 from sot_tui.agents import catalog
 from sot_tui.base import json_file, paths, text_encoding, toml_file
@@ -150,30 +151,33 @@ def parse_terminal_record(text: str, slug: str) -> Row:
 
 def format_terminal_record(row: Row, other_tables: str = "") -> str:
     """Format an agent terminal as TOML: sot-tui's keys (docs/reference/socket.md), then other programs' tables."""
-    keys: list[tuple[str, str | bool | int]] = [
-        ("workspace_id", row.id),
-        ("slug", row.slug),
-        ("label", row.label),
-        ("project_root", row.root),
-        ("session_name", row.legacy_session_name),
-        ("created", row.created),
-        ("autostart_claude", row.agent == catalog.DEFAULT.key),
-        ("agent", row.agent),
-        ("agent_name", row.agent_name),
-        ("task", row.task),
-        ("runtime", "capsule"),
-        ("agent_handle", row.agent_handle),
-        ("account", row.account),
-    ]
-    lines = [f"{key} = {_format_toml_value(value)}" for key, value in keys]
-    lines += ["", f"[{_OWN_TABLE}]", f"{json_file.KEY} = {json_file.FORMAT}"]
-    lists = (("command", row.command), ("arguments", row.arguments))
-    lines += [f"{key} = [{', '.join(map(_format_toml_value, strings))}]" for key, strings in lists if strings]
-    texts = (("folder", row.folder), ("beside", row.beside), ("program", row.program), ("title", row.title))
-    lines += [f"{key} = {_format_toml_value(value)}" for key, value in texts if value]
-    if row.is_shared:
-        lines.append("shared = true")
-    return "\n".join([*lines, ""]) + (f"\n{other_tables}" if other_tables else "")
+    own = {
+        json_file.KEY: json_file.FORMAT,
+        "command": row.command,
+        "arguments": row.arguments,
+        "folder": row.folder,
+        "beside": row.beside,
+        "program": row.program,
+        "title": row.title,
+        "shared": row.is_shared,
+    }
+    document = {
+        "workspace_id": row.id,
+        "slug": row.slug,
+        "label": row.label,
+        "project_root": row.root,
+        "session_name": row.legacy_session_name,
+        "created": row.created,
+        "autostart_claude": row.agent == catalog.DEFAULT.key,
+        "agent": row.agent,
+        "agent_name": row.agent_name,
+        "task": row.task,
+        "runtime": "capsule",
+        "agent_handle": row.agent_handle,
+        "account": row.account,
+        _OWN_TABLE: {key: value for key, value in own.items() if value},
+    }
+    return tomlkit.dumps(document) + (f"\n{other_tables}" if other_tables else "")
 
 
 def extract_third_party_toml_tables(text: str) -> str:
@@ -222,15 +226,6 @@ def _get_string_list(table: dict[str, Any], key: str) -> tuple[str, ...]:
     if not isinstance(strings, list) or not all(isinstance(word, str) for word in strings):
         raise ValueError(f"its {key} is no list of words")
     return tuple(strings)
-
-
-def _format_toml_value(value: str | bool | int) -> str:
-    if isinstance(value, bool):
-        return "true" if value else "false"
-    if isinstance(value, int):
-        return str(value)
-    # A JSON string is a valid TOML basic string, except that JSON leaves DEL unescaped.
-    return json.dumps(value, ensure_ascii=False).replace("\x7f", "\\u007f")
 
 
 def _describe_load_error(error: OSError | ValueError) -> str:
