@@ -16,10 +16,11 @@ from sot_tui.base import jsonline, paths
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.records import Record
 lazy from sot_tui.base.disk import Disk
-lazy from sot_tui.base.json_values import decode_stored
+lazy from sot_tui.base.json_values import decode_stored, encode_value
 
 KEY = "format"
 FORMAT = 1
+_MAX_BYTES = 1 << 23
 
 
 class NewerFormatError(OSError):
@@ -50,7 +51,7 @@ class JsonFile(Record):
 
     disk: Disk
     path: str
-    max_bytes: int = 1 << 23
+    max_bytes: int = _MAX_BYTES
     is_versioned: bool = True
     """False if its `format` is a migration's number, which is then read and written like any other field."""
 
@@ -138,3 +139,55 @@ class JsonFile(Record):
 def stored_as[T](kind: type[T], key: str = "") -> Callable[[dict[str, Any]], T]:
     """Return a `parse` function that decodes a file's field `key`, or else the whole file, as `kind`."""
     return lambda fields: decode_stored(kind, fields[key] if key else fields)
+
+
+class StateFile[T](Record):
+    """Declares a file in the state folder that holds one value of type `kind`.
+
+    `load` and `save` raise UnreadableError, whose message names the file. `read` and `write` raise OSError instead.
+    """
+
+    name: str
+    kind: type[T]
+    key: str = ""
+    """The field that has the value. Without one, the value's own fields are those of the file."""
+    empty: T | None = None
+    """What a missing file holds. It defaults to `kind()`."""
+    advice: str = ""
+    """What the user can do if the file is damaged."""
+    max_bytes: int = _MAX_BYTES
+
+    def get_path(self, environ: Mapping[str, str]) -> str:
+        return f"{paths.tui_state_folder(environ)}/{self.name}"
+
+    def open(self, disk: Disk, environ: Mapping[str, str]) -> JsonFile:
+        return JsonFile(disk, self.get_path(environ), self.max_bytes)
+
+    def load(self, disk: Disk, environ: Mapping[str, str]) -> T:
+        return self.open(disk, environ).read_or_default_only_if_missing(self.decode, self.get_empty(), self.advice)
+
+    def load_or_empty(self, disk: Disk, environ: Mapping[str, str]) -> T:
+        """Treat any failure like a missing file. For data whose loss is harmless."""
+        return self.open(disk, environ).read_or_default(self.decode, self.get_empty())
+
+    def save(self, disk: Disk, environ: Mapping[str, str], value: T) -> None:
+        self.open(disk, environ).write_or_raise_user_error(self._encode(value), self.decode)
+
+    def read(self, disk: Disk, environ: Mapping[str, str]) -> T:
+        try:
+            return self.open(disk, environ).read(self.decode)
+        except FileNotFoundError:
+            return self.get_empty()
+
+    def write(self, disk: Disk, environ: Mapping[str, str], value: T) -> None:
+        self.open(disk, environ).write(self._encode(value), self.decode)
+
+    def get_empty(self) -> T:
+        return self.kind() if self.empty is None else self.empty
+
+    def decode(self, fields: dict[str, Any]) -> T:
+        return stored_as(self.kind, self.key)(fields)
+
+    def _encode(self, value: T) -> Mapping[str, object]:
+        encoded = encode_value(value)
+        return {self.key: encoded} if self.key else encoded

@@ -3,21 +3,17 @@
 from collections.abc import Mapping
 from typing import Any
 
-from sot_tui.base import paths
-from sot_tui.base.json_file import JsonFile
-from sot_tui.base.json_values import decode_stored, encode_value, json_keys, none_as_zero
+from sot_tui.base.json_file import StateFile
+from sot_tui.base.json_values import json_keys, none_as_zero
 from sot_tui.base.records import Record
 from sot_tui.fleet.planned.conditions import NOW, StartCondition
 from sot_tui.fleet.values.prompts import Continuation, PromptQueue, QueuedPrompt, SentPrompt
-lazy from sot_tui.comm.home import CommHome
 
 BY_USER = "user"
 AGENT_ENDED = "ended"
 UNDELIVERED = "undelivered"
 INTERRUPTED = "interrupted"
 """The values of `StoredPromptQueue.hold`."""
-
-_FILE_BYTES = 1 << 26
 
 
 @none_as_zero("attempted_at")
@@ -110,28 +106,12 @@ class QueueFileContents(Record):
     """By queue key."""
 
 
-def queue_file_path(environ: Mapping[str, str]) -> str:
-    return f"{paths.tui_state_folder(environ)}/prompts.json"
+class _QueueFile(StateFile[QueueFileContents]):
+    def decode(self, fields: dict[str, Any]) -> QueueFileContents:
+        """Leave out empty queues. A file without `delivered`, or a queue without `prompts`, is damaged, not empty."""
+        stored = super().decode(fields)
+        queues = {key: queue for key, queue in stored.queues.items() if fields["queues"][key]["prompts"]}
+        return stored.replace(queues=queues, delivered=tuple(fields["delivered"]))
 
 
-def read_queue_file(home: CommHome, environ: Mapping[str, str]) -> QueueFileContents:
-    """Read the prompt queues from disk. Raises OSError, which includes `json_file.DamagedFileError`."""
-    try:
-        return JsonFile(home.disk, queue_file_path(environ), _FILE_BYTES).read(_parse_queue_file)
-    except FileNotFoundError:
-        return QueueFileContents({})
-
-
-def write_queue_file(home: CommHome, environ: Mapping[str, str], stored: QueueFileContents) -> None:
-    """Write the prompt queues to disk atomically. Raises OSError."""
-    JsonFile(home.disk, queue_file_path(environ), _FILE_BYTES).write(encode_value(stored))
-
-
-def _parse_queue_file(fields: dict[str, Any]) -> QueueFileContents:
-    queues = {}
-    for key, stored in fields["queues"].items():
-        queue = decode_stored(StoredPromptQueue, stored)
-        if stored["prompts"]:  # a queue without this key is damaged, not empty
-            queues[key] = queue
-    sent = {key: decode_stored(SentPrompt, stored) for key, stored in fields.get("sent", {}).items()}
-    return QueueFileContents(queues, tuple(map(str, fields["delivered"])), sent)
+QUEUE_FILE = _QueueFile("prompts.json", QueueFileContents, empty=QueueFileContents({}), max_bytes=1 << 26)

@@ -9,8 +9,7 @@ from collections.abc import Callable, Mapping
 
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
-from sot_tui.base.json_file import JsonFile, stored_as
-from sot_tui.base.json_values import encode_value
+from sot_tui.base.json_file import StateFile
 from sot_tui.base.records import Record
 from sot_tui.client.machines import stored
 from sot_tui.client.machines.stored import RemoteMachine
@@ -37,13 +36,7 @@ class Link(Record):
     """A digest of whose copy it first said it was. That stays the same if the project or this machine is renamed."""
 
 
-def _open_file(environ: Mapping[str, str]) -> JsonFile:
-    return JsonFile(Disk(), f"{paths.tui_state_folder(environ)}/servers.json")
-
-
-def _read_stored_links(environ: Mapping[str, str]) -> tuple[Link, ...]:
-    advice = "delete it, and choose the machine in a plan again"
-    return _open_file(environ).read_or_default_only_if_missing(stored_as(tuple[Link, ...], "links"), (), advice)
+_FILE = StateFile("servers.json", tuple[Link, ...], "links", advice="delete it, and choose the machine in a plan again")
 
 
 def _list_machines(environ: Mapping[str, str]) -> tuple[RemoteMachine, ...]:
@@ -57,12 +50,12 @@ def _follow_rename(environ: Mapping[str, str], link: Link) -> Link:
 
 def read_links(environ: Mapping[str, str]) -> tuple[Link, ...]:
     """Return the links, oldest first, with the names that their machines have now. Raises UnreadableError."""
-    return tuple(_follow_rename(environ, link) for link in _read_stored_links(environ))
+    return tuple(_follow_rename(environ, link) for link in _FILE.load(Disk(), environ))
 
 
 def find_present_machine(environ: Mapping[str, str], name: str) -> RemoteMachine | None:
     """Return the machine that a record calls `name`, or None if the user has removed it. Raises UnreadableError."""
-    link = next((link for link in _read_stored_links(environ) if link.machine == name), None)
+    link = next((link for link in _FILE.load(Disk(), environ) if link.machine == name), None)
     present_name = _follow_rename(environ, link).machine if link else name
     return next((machine for machine in _list_machines(environ) if machine.name == present_name), None)
 
@@ -103,12 +96,11 @@ def update_link(environ: Mapping[str, str], link: Link, change: Callable[[Link],
 
 
 def _change_links(environ: Mapping[str, str], change: Callable[[list[Link]], list[Link]]) -> None:
-    file = _open_file(environ)
-    with file.hold_lock():
-        before = list(_read_stored_links(environ))
+    with _FILE.open(Disk(), environ).hold_lock():
+        before = list(_FILE.load(Disk(), environ))
         after = change(before)
         if after != before:
-            file.write_or_raise_user_error({"links": encode_value(after)})
+            _FILE.save(Disk(), environ, tuple(after))
 
 
 def find_own_folder(environ: Mapping[str, str], machine: str, folder: str) -> str | None:

@@ -9,7 +9,7 @@ from sot_tui.agents.definition import expand_home
 from sot_tui.agents.prompts.prompt_file import read_prompt_file
 from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.base.text import short_hash
-from sot_tui.fleet.planned.task_file import read_task_file
+from sot_tui.fleet.planned.task_file import TASK_FILE
 from sot_tui.fleet.planned.values import MAX_TASKS
 from sot_tui.git import copies, repos, runner
 from sot_tui.git.branches import start_point
@@ -140,7 +140,7 @@ def _list_tasks(home: CommHome, environ: Mapping[str, str], folder: str, records
                 target=record.target,
                 result=record.result,
             )
-    for stored in read_task_file(home, environ).tasks:
+    for stored in TASK_FILE.load(home.disk, environ).tasks:
         task = stored.task
         if task.project == folder and task.id not in tasks:
             tasks[task.id] = ServerTask(

@@ -10,12 +10,13 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 
 from sot_tui.agents import arguments, catalog
-from sot_tui.base import jsonline, paths
-from sot_tui.base.json_file import JsonFile, stored_as
+from sot_tui.base import jsonline
+from sot_tui.base.json_file import StateFile
 from sot_tui.base.json_values import decode_stored_or_none
 from sot_tui.base.records import Record
 lazy from sot_tui.comm.home import CommHome
 
+_FILE = StateFile("start-defaults.json", dict[str, object], "projects", advice="delete it to remember arguments again")
 MAX_PROJECTS = 200
 _WRITE_LOCK = allocate_lock()
 
@@ -41,7 +42,7 @@ def read_start_defaults(home: CommHome, environ: Mapping[str, str], root: str) -
 
     Raises SotError if the file that stores them cannot be read.
     """
-    return _parse_project_defaults(_read_all_project_defaults(home, environ).get(_find_main_checkout(home, root)))
+    return _parse_project_defaults(_FILE.load(home.disk, environ).get(_find_main_checkout(home, root)))
 
 
 def save_start_defaults(
@@ -92,7 +93,7 @@ def _change_project_defaults(
     change: Callable[[LastUsedAgentAndArguments], LastUsedAgentAndArguments],
 ) -> None:
     with _WRITE_LOCK:
-        projects = _read_all_project_defaults(home, environ)
+        projects = _FILE.load(home.disk, environ)
         key = _find_main_checkout(home, root)
         # Removed and added again, so that the most recently used projects are last and survive the limit.
         defaults = change(_parse_project_defaults(projects.pop(key, None)))
@@ -107,13 +108,7 @@ def _change_project_defaults(
             entry["machine"] = defaults.machine
         projects[key] = entry
         recent = dict(list(projects.items())[-MAX_PROJECTS:])
-        _open_file(home, environ).write_or_raise_user_error({"projects": recent})
-
-
-def _read_all_project_defaults(home: CommHome, environ: Mapping[str, str]) -> dict[str, object]:
-    parse = stored_as(dict[str, object], "projects")
-    advice = "delete it to remember arguments again"
-    return _open_file(home, environ).read_or_default_only_if_missing(parse, {}, advice)
+        _FILE.save(home.disk, environ, recent)
 
 
 def _parse_project_defaults(entry: object) -> LastUsedAgentAndArguments:
@@ -140,7 +135,3 @@ def _find_main_checkout(home: CommHome, root: str) -> str:
         if is_worktree:
             return os.path.realpath(os.path.join(root, repository)).removesuffix("/.git")
     return os.path.realpath(root)
-
-
-def _open_file(home: CommHome, environ: Mapping[str, str]) -> JsonFile:
-    return JsonFile(home.disk, f"{paths.tui_state_folder(environ)}/start-defaults.json")

@@ -5,7 +5,7 @@ import os
 import pytest
 
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.fleet.planned.proposal_file import read_proposals
+from sot_tui.fleet.planned.proposal_file import PROPOSAL_FILE
 from sot_tui.spawn import start_defaults
 from tests.planned.short_waits import SHORT_WAITS
 from tests.support.polling import read_json_lines, until
@@ -66,7 +66,7 @@ def proposer(night, person):
 
 
 def list_proposals():
-    return read_proposals(get_current_comm_home(), os.environ)
+    return PROPOSAL_FILE.load(get_current_comm_home().disk, os.environ)
 
 
 def test_proposal_runs_nothing_until_the_user_agrees_and_its_outcome_survives_a_restart(night, person, proposer):

@@ -29,7 +29,7 @@ from sot_tui.fleet.status.attention import get_reason_agent_needs_user
 from sot_tui.git import checkout
 from sot_tui.git.checks.results import TurnEnd
 from sot_tui.git.decisions import guard
-from sot_tui.git.decisions.decision_file import read_decisions
+from sot_tui.git.decisions.decision_file import DECISION_FILE
 from tests.planned.stand_ins import (
     AGENT,
     FAILS,
@@ -114,11 +114,11 @@ async def test_acceptance_in_a_shared_checkout_ends_only_with_a_turn_that_change
 ):
     await task.start_service()
     await task.accept()
-    assert list(read_decisions(task.core.home.disk, os.environ)) == ["task:tax"]
+    assert list(DECISION_FILE.load(task.core.home.disk, os.environ)) == ["task:tax"]
     await task.take_turn()
     assert task.phase is Phase.ACCEPTED
     await task.take_turn("rate = 20\n")
-    assert (task.phase, read_decisions(task.core.home.disk, os.environ)) == (Phase.TO_REVIEW, {})
+    assert (task.phase, DECISION_FILE.load(task.core.home.disk, os.environ)) == (Phase.TO_REVIEW, {})
 
 
 async def test_acceptance_lasts_when_its_files_are_committed_as_a_landing_does(task):

@@ -281,7 +281,7 @@ async def test_journal_keeps_a_prompt_whose_draft_cannot_be_saved(engine, rows):
     engine.disk.full = "drafts"
     await hand_over(engine, 1)
     assert engine.core.tasks.pop().exception()
-    assert engine.core.get(HandOverJournal).by_row["api"].prompt == "my words"
+    assert engine.core.get(HandOverJournal).contents["api"].prompt == "my words"
 
 
 async def resume_journal(engine, step, first=FIRST):

@@ -16,7 +16,7 @@ from sot_tui.engine.terminals.store import TerminalRecordStore
 from sot_tui.fleet import queue_file
 from sot_tui.git import changes, side_folders
 from sot_tui.git.confinement import marks
-from sot_tui.git.decisions.decision_file import read_decisions
+from sot_tui.git.decisions.decision_file import DECISION_FILE
 from sot_tui.git.runner import read_git
 from sot_tui.migrations.home import start
 from sot_tui.migrations.home.steps import STEPS
@@ -104,7 +104,7 @@ def test_queue_loses_its_pretended_pause_and_an_attempt_keeps_its_time(home):
     typed = {"prompts": [{"id": "q", "text": "go", "attempt": "keys:12.5"}]}
     store("prompts.json", {"queues": OLD_QUEUES["queues"] | {"row:b": typed}, "delivered": []})
     migrate(home)
-    queues = queue_file.read_queue_file(home, os.environ).queues
+    queues = queue_file.QUEUE_FILE.read(home.disk, os.environ).queues
     assert not queues["row:a"].hold
     assert queues["row:a"].prompts[0].when.kind == "at"
     assert (queues["row:b"].prompts[0].attempt, queues["row:b"].prompts[0].attempted_at) == ("keys", 12.5)
@@ -116,7 +116,7 @@ def test_acceptance_of_an_unread_resolution_is_outdated(home):
     read = {"accepted": "v", "version": "v", "work": work, "has_unread_resolution": False}
     store("decisions.json", {"decisions": {"read": read, "unread": read | {"has_unread_resolution": True}}})
     migrate(home)
-    decisions = read_decisions(home.disk, os.environ)
+    decisions = DECISION_FILE.load(home.disk, os.environ)
     assert not decisions["read"].is_acceptance_outdated
     assert decisions["unread"].is_acceptance_outdated
     assert decisions["unread"].work.tree is None
@@ -133,7 +133,7 @@ def test_marked_acceptance_becomes_a_decision_only_for_the_same_files(home, tmp_
     store("tasks.json", {"tasks": [], "finished": [{"row": "a", "task": {"id": "task:tax"}}]})
     store("marks.json", {"marks": {"row:a": {"accepted": f"{accepted}+", "name": "Tax"}, "row:b": {"accepted": "x"}}})
     migrate(home)
-    versions = {key: decision.accepted_version for key, decision in read_decisions(home.disk, os.environ).items()}
+    versions = {key: decision.accepted_version for key, decision in DECISION_FILE.load(home.disk, os.environ).items()}
     assert versions == {"task:tax": changes.read_git_snapshot(folder).require_version()}
     assert load("marks.json")["marks"]["row:a"] == {"name": "Tax"}
 

@@ -11,7 +11,7 @@ import pytest
 from sot_tui.base import paths
 from sot_tui.base.machine_name import machine_name_file_path
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.fleet.planned.task_file import RUNNING, StoredTask, TaskFileContents, write_task_file
+from sot_tui.fleet.planned.task_file import RUNNING, TASK_FILE, StoredTask, TaskFileContents
 from sot_tui.git.awaited import AwaitedWorkReader
 from sot_tui.git.outcomes import repository_format
 from sot_tui.git.outcomes.task_records import get_records_path
@@ -34,7 +34,7 @@ def store_task(project, name, planned_at=1.0, **fields):
 def migrate_home(*finished, environ=os.environ):
     """Make the home an old one with these finished tasks, and migrate it."""
     home = get_current_comm_home()
-    write_task_file(home, environ, TaskFileContents((), finished=finished))
+    TASK_FILE.save(home.disk, environ, TaskFileContents((), finished=finished))
     Path(machine_name_file_path(environ)).unlink(missing_ok=True)
     migrate_for_engine(home, environ)
 
@@ -105,7 +105,7 @@ def test_repository_on_a_disk_that_is_mounted_later_gets_the_tasks_that_the_home
     see_repositories()
     assert not project.work.exists()
 
-    write_task_file(get_current_comm_home(), os.environ, TaskFileContents(()))
+    TASK_FILE.save(get_current_comm_home().disk, os.environ, TaskFileContents(()))
     unmounted.rename(project.work)
     see_repositories()
     assert read_plan(project, "a") == "merged"

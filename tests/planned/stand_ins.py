@@ -215,7 +215,7 @@ class TaskScene:
 
     @property
     def on_disk(self):
-        return task_file.read_task_file(self.core.home, os.environ)
+        return task_file.TASK_FILE.load(self.core.home.disk, os.environ)
 
 
 @pytest.fixture

@@ -60,7 +60,7 @@ def use_up_time(machine):
 
     On a slow machine, a short limit would stop it before its command has begun, and would stop its next attempt too.
     """
-    file = Path(task_file.task_file_path(os.environ))
+    file = Path(task_file.TASK_FILE.get_path(os.environ))
     until(lambda: json.loads(file.read_text())["tasks"][0]["stage"] == task_file.RUNNING)
     machine.stop()
     contents = json.loads(file.read_text())

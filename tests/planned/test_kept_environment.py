@@ -30,11 +30,11 @@ def test_environment_outlives_the_engine_and_after_a_reboot_names_what_is_missin
     task = task_file.StoredTask(PlannedTask("a", "a", *[str(tmp_path)] * 3, "a", "claude"))
     record = kept_environment.record_environment(home, found.environ, str(tmp_path))
     with planned_environment.keep_environment(engine, found.environ, record, [task]) as (task,):
-        task_file.write_task_file(home, engine, task_file.TaskFileContents((task,)))
-    assert "made-up" not in Path(task_file.task_file_path(engine)).read_text()
+        task_file.TASK_FILE.save(home.disk, engine, task_file.TaskFileContents((task,)))
+    assert "made-up" not in Path(task_file.TASK_FILE.get_path(engine)).read_text()
     environ, lacks = planned_environment.restore_environment(home, engine, task)
     assert (environ["TOKEN"], environ["STAGE"], lacks) == ("made-up", "test", "")
-    task_file.write_task_file(home, engine, task_file.TaskFileContents(()))
+    task_file.TASK_FILE.save(home.disk, engine, task_file.TaskFileContents(()))
     until(lambda: processes.is_pid_unused(task.environment.pid))
     environ, lacks = planned_environment.restore_environment(home, engine, task)
     assert lacks.startswith("it was planned with STAGE")
@@ -57,7 +57,7 @@ def test_tasks_are_held_after_a_reboot_until_the_variable_is_back(night, machine
     monkeypatch.delenv("DATABASE")
     night.cut_power()
     machine.start()
-    for stored in task_file.read_task_file(get_current_comm_home(), os.environ).tasks:
+    for stored in task_file.TASK_FILE.load(get_current_comm_home().disk, os.environ).tasks:
         machine.run_engine_command("change_task", id=stored.task.id, when={})
     night.wait_for(**dict.fromkeys("ab", "held: it was planned with DATABASE, which sot-tui does not store"))
     machine.run_engine_command("change_task", id=later, when={})

@@ -7,7 +7,7 @@ import time
 import pytest
 
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.fleet.planned.task_file import read_task_file
+from sot_tui.fleet.planned.task_file import TASK_FILE
 from tests.planned.short_waits import NO_PLUGIN
 from tests.support.polling import until
 
@@ -54,7 +54,7 @@ def test_pasted_list_is_shown_first_and_its_tasks_can_be_changed_in_the_list(nig
     night.wait_for(touch="after shop/late")
     assert list(night.states()) == ["late", "touch", "echo-b-x"]
     window.wait_for_text("enter edit")
-    planned = read_task_file(get_current_comm_home(), os.environ).planned
+    planned = TASK_FILE.load(get_current_comm_home().disk, os.environ).planned
     assert {task.time_limit_secs for task in planned.values()} == {0, 7200}
 
     window.press("K")

@@ -131,7 +131,7 @@ def test_spawn_plans_nothing_if_the_daemon_cannot_start(daemon, monkeypatch):
 
 def test_despawn_cancels_only_the_named_task_and_never_takes_an_agent_for_a_list(daemon):
     tasks = tuple(task_file.StoredTask(make_task(name)) for name in "ab")
-    task_file.write_task_file(get_current_comm_home(), os.environ, task_file.TaskFileContents(tasks))
+    task_file.TASK_FILE.save(get_current_comm_home().disk, os.environ, task_file.TaskFileContents(tasks))
     despawn.main(["shop/b"])
     assert daemon.writes == [("cancel_task", {"id": "task:b", "whole_list": False})]
     with pytest.raises(RefusedError, match="no planned task"):
@@ -140,7 +140,7 @@ def test_despawn_cancels_only_the_named_task_and_never_takes_an_agent_for_a_list
 
 def test_despawn_stops_only_what_has_exactly_that_name(run, engine, monkeypatch):
     planned = SimpleNamespace(planned={"t": SimpleNamespace(id="t", listed_as="shop/tax", title="Round tax")})
-    monkeypatch.setattr(task_file, "read_task_file", lambda *_: planned)
+    monkeypatch.setattr(task_file, "TASK_FILE", SimpleNamespace(load=lambda *_: planned))
     assert "no planned task is called shop/t" in run("despawn", "shop/t", "--list")[2]
     assert engine.commands == []
 

@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.json_file import StateFile
 from sot_tui.engine.client import CancelTask, ChangeTask, CommandOutcome, EnterTask
 from sot_tui.engine.planned.store import TaskStore
 from sot_tui.fleet.planned import task_file
@@ -59,7 +60,7 @@ async def test_resting_task_counts_as_entered_only_once_it_is_resumed(engine, is
 
 
 async def test_damaged_task_file_is_kept_and_commands_are_refused(engine):
-    file = Path(task_file.task_file_path(os.environ))
+    file = Path(task_file.TASK_FILE.get_path(os.environ))
     file.parent.mkdir(parents=True)
     file.write_text("{")
     for _ in range(2):
@@ -73,9 +74,9 @@ async def test_file_decides_if_a_write_fails_after_taking_effect(engine, monkeyp
         write(*args)
         raise OSError(5, "Input/output error")
 
-    write = task_file.write_task_file
+    write = StateFile.save
     await engine.plan(StoredTask(make_task()))
-    monkeypatch.setattr(task_file, "write_task_file", write_and_fail)
+    monkeypatch.setattr(StateFile, "save", write_and_fail)
     with pytest.raises(RefusedError, match="Input/output"):
         await engine.core.handle(CancelTask("task:tax"))
     await engine.plan()

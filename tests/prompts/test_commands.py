@@ -88,7 +88,7 @@ def test_text_from_the_engine_cannot_overwrite_a_line(run, engine, monkeypatch):
     engine.outcome |= {"good": False}
     assert "\r" not in run("prompt", "@peer", "go")[2] + run("review", "@peer")[2]
     engine.outcome |= {"good": True}
-    monkeypatch.setattr(task_file, "read_task_file", lambda *_: planned)
+    monkeypatch.setattr(task_file, "TASK_FILE", SimpleNamespace(load=lambda *_: planned))
     monkeypatch.setattr(questions, "read_questions", lambda *_: {"n1": Mock()})
     sent = replying.SentAnswer("1", "@peer", engine.outcome["sentence"])
     monkeypatch.setattr(replying, "send_reply_to_mail_question", lambda *_: sent)
@@ -158,7 +158,7 @@ def test_wait_succeeds_only_when_the_work_is_known_to_be_done(run, monkeypatch):
     assert wait_for() == 124
     held = Mock(id="t", held_since=1, listed_as="shop/a", **{"describe_wait.return_value": "held"})
     with monkeypatch.context() as patch:
-        patch.setattr(task_file, "read_task_file", lambda *_: SimpleNamespace(planned={"t": held}))
+        patch.setattr(task_file, "TASK_FILE", SimpleNamespace(load=lambda *_: SimpleNamespace(planned={"t": held})))
         assert wait_for(wait.PlannedTaskWaiter(home, held)) == 1
     run.registry("damaged")
     assert wait_for() == 124
@@ -207,7 +207,12 @@ def test_review_prints_findings_harmlessly_and_stops_waiting_if_none_can_come(ru
         stored = [{str(run.project): reviews.AgentReview(state=state)} for state in states]
         monkeypatch.setattr(
             "sot_tui.cli.commands.worktree.review.reviews",
-            Mock(wraps=reviews, DONE=reviews.DONE, RUNNING=reviews.RUNNING, **{"read_reviews.side_effect": stored}),
+            Mock(
+                wraps=reviews,
+                DONE=reviews.DONE,
+                RUNNING=reviews.RUNNING,
+                REVIEW_FILE=Mock(load=Mock(side_effect=stored)),
+            ),
         )
         return run("review", "@peer")
 

@@ -8,7 +8,7 @@ import pytest
 
 from sot_tui.base import paths
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.fleet.status.reviews import read_reviews
+from sot_tui.fleet.status.reviews import REVIEW_FILE
 from tests.reviews.repos import CODE, commit, git, open_review, wait_for_texts, worktree
 from tests.reviews.scripted_reviewer import finding
 from tests.support.machine import machine
@@ -20,7 +20,7 @@ CHANGED = CODE.replace("= 20\n", "= twenty()\n")
 
 
 def stored():
-    return read_reviews(get_current_comm_home(), os.environ)
+    return REVIEW_FILE.load(get_current_comm_home().disk, os.environ)
 
 
 async def ask_for_review(opened):

@@ -9,12 +9,13 @@ import pytest
 
 from sot_tui.agents import conversations, reviewers as agent_reviewers
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.json_file import StateFile
 from sot_tui.engine.checks.store import CheckStore
 from sot_tui.engine.client import SaveReviewComment
 from sot_tui.engine.reviews import commands, reviewer_start, reviewers
 from sot_tui.engine.terminals.environment import agent_shell
 from sot_tui.engine.terminals.services import TerminalServices
-from sot_tui.fleet.status.reviews import AFTER_CHECK, FAILED, RUNNING, read_reviews
+from sot_tui.fleet.status.reviews import AFTER_CHECK, FAILED, REVIEW_FILE, RUNNING
 from sot_tui.git.checks.results import CheckState
 from sot_tui.git.reviews.reviewer_run import ReviewResult, ReviewTask
 from sot_tui.git.reviews.store import ReviewStore
@@ -68,7 +69,7 @@ async def test_request_that_cannot_be_served_is_refused(service, folder, monkeyp
 
 async def test_review_is_stored_runs_once_and_stops_when_cancelled(service, core, folder):
     await service.request(folder)
-    assert read_reviews(core.home, os.environ)[folder].state == RUNNING
+    assert REVIEW_FILE.load(core.home.disk, os.environ)[folder].state == RUNNING
     with pytest.raises(RefusedError, match="already reviewing"):
         await service.request(folder)
     await scan(service)
@@ -132,7 +133,7 @@ def test_reviewer_gets_the_authors_account_only_if_it_is_of_the_same_kind(core, 
 
 
 async def test_request_that_cannot_be_stored_is_refused(service, core, folder, monkeypatch):
-    monkeypatch.setattr(reviewers.JsonFile, "write", raise_disk_error)
+    monkeypatch.setattr(StateFile, "write", raise_disk_error)
     with pytest.raises(RefusedError, match="could not be saved"):
         await service.request(folder)
     assert (core.fleet.reviews, service._find_author("/away")) == ({}, None)

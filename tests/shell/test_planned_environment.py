@@ -30,7 +30,9 @@ def restore(engine_environ, tmp_path, monkeypatch):
         monkeypatch.setattr(agent_shell, "read_agent_shell", read_shell)
         task = PlannedTask("1", "Go", str(tmp_path), str(tmp_path), str(tmp_path), "go", "claude")
         stored = task_file.StoredTask(task, row="ws-1", environment=task_file.KeptEnvironment(CALLER, "token", **kept))
-        monkeypatch.setattr(task_file, "read_task_file", lambda *_: SimpleNamespace(tasks=[stored], finished=[]))
+        monkeypatch.setattr(
+            task_file, "TASK_FILE", SimpleNamespace(load=lambda *_: SimpleNamespace(tasks=[stored], finished=[]))
+        )
         assert planned_environment.find_task_in_terminal(get_current_comm_home(), engine_environ, "ws-2") is None
         return planned_environment.restore_environment(get_current_comm_home(), engine_environ, stored)
 

@@ -10,7 +10,7 @@ from sot_tui.base.clock import format_timestamp
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.lifecycle import exchanges
 from sot_tui.engine.planned import resting
-from sot_tui.fleet.planned.task_file import read_task_file
+from sot_tui.fleet.planned.task_file import TASK_FILE
 from tests.answers.questions.question_sessions import QuestionSession
 from tests.planned.night import GATE, Night
 from tests.planned.short_waits import SHORT_WAITS
@@ -120,7 +120,7 @@ def test_merge_names_unread_mail_and_the_asker_is_told(night, machine):
 def test_task_cannot_send_once_its_exchange_is_ended(night, machine):
     def is_ended_after_another_message():
         docs.run("send", "shop/tax", "thanks")
-        (stored,) = read_task_file(get_current_comm_home(), os.environ).tasks
+        (stored,) = TASK_FILE.load(get_current_comm_home().disk, os.environ).tasks
         return stored.ended_exchanges
 
     docs = QuestionSession(machine.folder, "docs")

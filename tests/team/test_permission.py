@@ -31,7 +31,7 @@ def home(day, tmp_path, monkeypatch):
         StoredTask(make_task("stranger", planned_at=1.0), RUNNING, row="ws-eve"),
     )
     finished = (StoredTask(make_task("vat"), RUNNING, row="ws-bob"),)
-    task_file.write_task_file(day.home, os.environ, TaskFileContents(running, finished=finished))
+    task_file.TASK_FILE.save(day.home.disk, os.environ, TaskFileContents(running, finished=finished))
     return day.home
 
 
@@ -79,7 +79,7 @@ def test_plan_allows_exactly_the_check(home, monkeypatch, agent, line, is_allowe
     monkeypatch.setenv(ALLOWED_CHECK_VARIABLE, line)
     assert approve(line) == ""
     task = StoredTask(make_task(agent=agent, allowed_check="make *"), RUNNING, row="ws-ann")
-    task_file.write_task_file(home, os.environ, TaskFileContents((task,)))
+    task_file.TASK_FILE.save(home.disk, os.environ, TaskFileContents((task,)))
     assert approve(line) == (line if is_allowed else "")
 
 
@@ -87,7 +87,7 @@ def test_check_of_a_sandboxed_task_runs_under_the_name_of_a_shell(home, monkeypa
     monkeypatch.setenv(SANDBOX_VARIABLE, "1")
     monkeypatch.setenv(ALLOWED_CHECK_VARIABLE, "CI=1 make")
     task = StoredTask(make_task(allowed_check="CI=1 make"), RUNNING, row="ws-ann")
-    task_file.write_task_file(home, os.environ, TaskFileContents((task,)))
+    task_file.TASK_FILE.save(home.disk, os.environ, TaskFileContents((task,)))
     assert approve("CI=1 make") == "/bin/sh -c 'CI=1 make'"
 
 

@@ -48,7 +48,7 @@ async def test_text_arrives_as_it_was_given_and_no_module_of_the_project_runs(co
         sent = await client.call_tool("plan", {"tasks": text})
         polled = await client.call_tool("poll", {})
     assert not sent.is_error, sent.content
-    (proposal,) = proposal_file.read_proposals(CommHome(str(comm_home)), os.environ)
+    (proposal,) = proposal_file.PROPOSAL_FILE.load(CommHome(str(comm_home)).disk, os.environ)
     assert proposal.text == text
     assert (polled.is_error, "messages" in polled.content[0].text) == (False, True)
 

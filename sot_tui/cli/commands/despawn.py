@@ -78,7 +78,7 @@ def main(argv: list[str]) -> int:
 def _cancel_planned_task(home: CommHome, name: str, *, whole_list: bool) -> bool:
     """Cancel the planned task with this name, and return whether there is one. Raises RefusedError."""
     with suppress(UnreadableError):  # that must not keep an agent from being stopped
-        planned = task_file.read_task_file(home, os.environ).planned.values()
+        planned = task_file.TASK_FILE.load(home.disk, os.environ).planned.values()
         titled = [task for task in planned if task.title == name]
         for task in planned:
             # A title of one word could also be an agent's address, which wins.

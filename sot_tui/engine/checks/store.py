@@ -7,8 +7,9 @@ from functools import partial
 from typing import Any
 
 from sot_tui.base import json_values
-from sot_tui.base.errors import RefusedError, UnreadableError
+from sot_tui.base.errors import RefusedError
 from sot_tui.base.records import Record
+from sot_tui.engine.store import refusing_file_errors
 from sot_tui.fleet.checks.check_file import open_check_file
 from sot_tui.fleet.merges import MergedTask
 from sot_tui.git.checks.results import MAX_TRIES, CheckState, WorkCheck
@@ -126,10 +127,8 @@ class CheckStore:
         async with self._lock:
             if self._saved is None:
                 read = partial(self._file.read_or_default_only_if_missing, _parse, StoredChecks())
-                try:
+                with refusing_file_errors():
                     self._saved = await self._core.run_in_thread("storage", read)
-                except UnreadableError as error:
-                    raise RefusedError(error.message) from error
                 self.records = {record.agent: record for record in self._saved.records}
                 self.requests = {request.folder: request for request in self._saved.requests}
                 self._core.update_fleet(merged_tasks=dict(self._saved.merged))
@@ -141,8 +140,6 @@ class CheckStore:
             if current != self._saved:
                 # As ASCII text, because a path that is not UTF-8 has no form in strict JSON.
                 fields = {"checks": json.dumps(json_values.encode_value(current))}
-                try:
+                with refusing_file_errors():
                     await self._core.run_in_thread("storage", partial(self._file.write_or_raise_user_error, fields))
-                except UnreadableError as error:
-                    raise RefusedError(error.message) from error
                 self._saved = current

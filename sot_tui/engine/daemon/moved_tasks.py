@@ -14,7 +14,7 @@ from sot_tui.base.errors import SotError
 from sot_tui.base.json_file import JsonFile
 from sot_tui.base.text import short_hash
 from sot_tui.fleet.agent_keys import make_unplanned_task_id
-from sot_tui.fleet.planned.task_file import read_task_file
+from sot_tui.fleet.planned.task_file import TASK_FILE
 from sot_tui.git import project, runner, side_folders, worktrees
 from sot_tui.git.decisions import decision_file, recording
 from sot_tui.git.outcomes import known_repositories
@@ -88,7 +88,7 @@ class MovedTasks:
         self._move = move
         self._folders = folders
         self._state = paths.tui_state_folder(environ)
-        self._tasks = read_task_file(home, environ)
+        self._tasks = TASK_FILE.load(home.disk, environ)
         self._known = known_repositories.read_known_repositories(environ)
         # The list lacks a repository in which only a plan waits, or only agents of other terminals have worked.
         projects = {move.old, *folders} | {main for _, main in map(paths.split_worktree_path, folders)}
@@ -169,7 +169,7 @@ class MovedTasks:
 
     def _update_decisions(self, folders: Collection[str]) -> None:
         disk = self._home.disk
-        decisions = decision_file.read_decisions(disk, self._environ)
+        decisions = decision_file.DECISION_FILE.load(disk, self._environ)
         task_ids = {make_unplanned_task_id(old): make_unplanned_task_id(self._move.apply(old)) for old in folders}
         updated = {
             task_ids.get(task_id, task_id): decision.replace(
@@ -179,7 +179,7 @@ class MovedTasks:
             for task_id, decision in decisions.items()
         }
         if updated != decisions:
-            decision_file.write_decisions(disk, self._environ, updated)
+            decision_file.DECISION_FILE.save(disk, self._environ, updated)
 
     def _move_work(self, work: DecidedWork) -> DecidedWork:
         for old_common, common in self.repositories.items():

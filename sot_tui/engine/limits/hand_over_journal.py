@@ -1,15 +1,9 @@
 """The hand-overs in progress, in `tui/hand-overs.json`. Each step is saved before it runs, and can be repeated."""
 
-import asyncio
-from collections.abc import Mapping
-from functools import partial
-from typing import Any
-
-from sot_tui.base import paths
-from sot_tui.base.json_file import JsonFile
-from sot_tui.base.json_values import decode_stored, encode_value
+from sot_tui.base.json_file import StateFile
 from sot_tui.base.race_points import notify_test_of_race_point
 from sot_tui.base.records import Record
+from sot_tui.engine.store import Store
 lazy from sot_tui.engine.core import EngineCore
 
 STOPPING = "stopping"
@@ -51,42 +45,26 @@ class HandOver(Record):
     failure: str = ""
 
 
-class HandOverJournal:
-    """Stores the hand-overs in progress. `load` and `save` raise UnreadableError."""
+_FILE = StateFile("hand-overs.json", dict[str, HandOver], "rows")
+
+
+class HandOverJournal(Store[dict[str, HandOver]]):
+    """Stores the hand-overs in progress, by terminal. `load` and `save` raise UnreadableError."""
 
     def __init__(self, core: EngineCore) -> None:
-        self._core = core
-        self._lock = asyncio.Lock()
-        self._is_loaded = False
-        self._file = JsonFile(core.home.disk, f"{paths.tui_state_folder(core.environ)}/hand-overs.json")
-        self.by_row: Mapping[str, HandOver] = {}
+        super().__init__(core, _FILE, "prompts")
 
     def holds_back(self, row: str, prompt_id: str) -> bool:
         """Return whether a queued prompt must wait until the successor has had its first."""
-        hand_over = self.by_row.get(row)
+        hand_over = self.contents.get(row)
         return hand_over is not None and (hand_over.step, hand_over.prompt_id) != (PROMPTING, prompt_id)
-
-    async def load(self) -> None:
-        async with self._lock:
-            if not self._is_loaded:
-                read = partial(self._file.read_or_default_only_if_missing, _parse, self.by_row)
-                self._publish(await self._core.run_in_thread("prompts", read))
-                self._is_loaded = True
 
     async def save(self, row: str, hand_over: HandOver | None) -> None:
         step = hand_over.step if hand_over else "done"
         notify_test_of_race_point(f"hand-over.before-{step}")
-        async with self._lock:
-            updated = {key: value for key, value in {**self.by_row, row: hand_over}.items() if value}
-            write = partial(self._file.write_or_raise_user_error, {"rows": encode_value(updated)})
-            await self._core.run_in_thread("prompts", write)
-            self._publish(updated)
+        async with self.lock:
+            await self._write({key: value for key, value in {**self.contents, row: hand_over}.items() if value})
         notify_test_of_race_point(f"hand-over.{step}")
 
-    def _publish(self, by_row: Mapping[str, HandOver]) -> None:
-        self.by_row = by_row
-        self._core.update_fleet(hand_overs={row: hand_over.successor.agent for row, hand_over in by_row.items()})
-
-
-def _parse(fields: dict[str, Any]) -> Mapping[str, HandOver]:
-    return {row: decode_stored(HandOver, stored) for row, stored in fields["rows"].items()}
+    def _publish(self) -> None:
+        self._core.update_fleet(hand_overs={row: hand_over.successor.agent for row, hand_over in self.contents.items()})

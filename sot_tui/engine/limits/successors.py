@@ -87,7 +87,7 @@ class HandOverService:
         row, agent = self._find(row_id)
         if row.agent == catalog.SHELL.key:
             raise RefusedError("Only an agent that was started here can hand over")
-        if row.id in self._journal.by_row:
+        if row.id in self._journal.contents:
             raise RefusedError(f"{self._name(row.id)} is already being handed over")
         if os.path.realpath(agent.work_folder) != os.path.realpath(row.root):  # noqa: ASYNC240  (two local paths)
             raise RefusedError(f"It has moved to {agent.work_folder}. End it, and start another agent there")
@@ -172,14 +172,14 @@ class HandOverService:
             while True:
                 self._requested.clear()
                 tasks = {row: task for row, task in tasks.items() if not task.done()}
-                for row in self._journal.by_row.keys() - tasks.keys():
+                for row in self._journal.contents.keys() - tasks.keys():
                     tasks[row] = group.create_task(self._complete(row))
                 mark_healthy()
                 await self._requested.wait()
 
     async def _complete(self, row: str) -> None:
         steps = {STOPPING: self._stop_first, STARTING: self._start, PROMPTING: self._prompt, RETURNING: self._return}
-        while hand_over := self._journal.by_row.get(row):
+        while hand_over := self._journal.contents.get(row):
             try:
                 following = await steps[hand_over.step](hand_over)
             except TerminalGoneError:

@@ -1,14 +1,13 @@
 """The merge queue's entries, and the file that keeps them across restarts (`tui/merges.json`)."""
 
 import json
-from collections.abc import Iterable, Iterator, Mapping
-from contextlib import contextmanager
+from collections.abc import Iterable, Mapping
 from typing import Any
 
 from sot_tui.base import json_values
-from sot_tui.base.errors import RefusedError, UnreadableError
 from sot_tui.base.records import Record
 from sot_tui.engine.command_types.merges import ConfirmedMergeRequest
+from sot_tui.engine.store import refusing_file_errors
 from sot_tui.fleet.lifecycle.merge_file import open_merge_file
 from sot_tui.fleet.merges import MergeQueueEntry
 from sot_tui.git.merges.context import MergeFailureReason
@@ -51,24 +50,15 @@ class MergeJobFile:
         self._file = open_merge_file(disk, environ)
 
     def load(self) -> tuple[MergeJob, ...]:
-        with _convert_disk_errors_to_refusals():
+        with refusing_file_errors():
             return self._file.read_or_default_only_if_missing(_parse_jobs, ())
 
     def save(self, jobs: Iterable[MergeJob]) -> None:
         # Each job is a JSON string inside the JSON file. `json.dumps` escapes a path or branch name that is not valid
         # UTF-8, which the file's strict JSON could not hold.
         entries = [json.dumps(json_values.encode_value(job)) for job in jobs]
-        with _convert_disk_errors_to_refusals():
+        with refusing_file_errors():
             self._file.write_or_raise_user_error({"merges": entries})
-
-
-@contextmanager
-def _convert_disk_errors_to_refusals() -> Iterator[None]:
-    """Convert disk errors to RefusedError, so that the current command returns a failed result."""
-    try:
-        yield
-    except UnreadableError as error:
-        raise RefusedError(error.message) from error
 
 
 def _parse_jobs(fields: dict[str, Any]) -> tuple[MergeJob, ...]:

@@ -40,7 +40,9 @@ class ProposalStore:
         core = self._core
         async with self._lock:
             try:
-                proposals = await core.run_in_thread("storage", proposal_file.read_proposals, core.home, core.environ)
+                proposals = await core.run_in_thread(
+                    "storage", proposal_file.PROPOSAL_FILE.load, core.home.disk, core.environ
+                )
             except SotError as error:
                 raise RefusedError(error.message) from error
             if proposals != self.proposals:

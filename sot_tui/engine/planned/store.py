@@ -2,9 +2,9 @@
 
 import asyncio
 from collections.abc import Container, Iterable, Mapping
-from functools import partial
 
 from sot_tui.base.errors import RefusedError
+from sot_tui.engine.store import Store
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.planned import task_file
 from sot_tui.fleet.planned.siblings import list_siblings
@@ -18,16 +18,14 @@ _REMEMBERED_PLANS = 50
 _REMEMBERED_TASKS = 500
 
 
-class TaskStore:
+class TaskStore(Store[TaskFileContents]):
     """The planned, running and recently finished tasks, kept in step with the task file and the fleet.
 
     Use the store in `async with`, which loads it and keeps other writers out. Its methods raise SotError.
     """
 
     def __init__(self, core: EngineCore) -> None:
-        self._core = core
-        self._lock = asyncio.Lock()
-        self._contents: TaskFileContents | None = None
+        super().__init__(core, task_file.TASK_FILE, "prompts")
         self.tasks: Mapping[str, StoredTask] = {}
         """By id, in the order of the list."""
         self.has_had_tasks = asyncio.Event()
@@ -36,23 +34,11 @@ class TaskStore:
         self.has_inherited_tasks = False
         """Whether tasks were found on disk."""
 
-    async def __aenter__(self) -> None:
-        await self._lock.acquire()
-        try:
-            if self._contents is None:
-                read = partial(task_file.read_task_file, self._core.home, self._core.environ)
-                self._publish(await self._core.run_in_thread("prompts", read))
-                self.has_inherited_tasks = bool(self.tasks)
-        except BaseException:
-            self._lock.release()
-            raise
-
-    async def __aexit__(self, *_: object) -> None:
-        self._lock.release()
-
-    @property
-    def contents(self) -> TaskFileContents:
-        return self._contents or TaskFileContents(())
+    async def load(self) -> TaskFileContents:
+        if not self._is_loaded:
+            await super().load()
+            self.has_inherited_tasks = bool(self.tasks)
+        return self.contents
 
     def has_siblings(self, task: PlannedTask) -> bool:
         return bool(list_siblings(self.contents, task))
@@ -118,11 +104,8 @@ class TaskStore:
         await self._write(self.contents.replace(finished=finished))
 
     async def _write(self, contents: TaskFileContents) -> None:
-        if contents != self._contents:
-            write = partial(task_file.write_task_file, self._core.home, self._core.environ, contents)
-            self._contents = None  # after a failure or a cancellation, only the file knows
-            await self._core.run_in_thread("prompts", write)
-            self._publish(contents)
+        if contents != self.contents or not self._is_loaded:
+            await super()._write(contents)
 
     def _summarize(self, stored: StoredTask) -> StoredTask:
         """Return what is kept of a finished task: its title, fingerprints and checked commit."""
@@ -135,8 +118,8 @@ class TaskStore:
             commit=commit,
         )
 
-    def _publish(self, contents: TaskFileContents) -> None:
-        self._contents = contents
+    def _publish(self) -> None:
+        contents = self.contents
         self.tasks = {stored.task.id: stored for stored in contents.tasks}
         self._core.update_fleet(planned_tasks=contents.planned, started_tasks=contents.started)
         self.changed.set()

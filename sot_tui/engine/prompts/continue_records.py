@@ -1,13 +1,9 @@
 """Who is continued after a limit or a passing error, and how often each was tried: `tui/continuing.json`."""
 
-import asyncio
-from collections.abc import Mapping
-
 from sot_tui.agents.sessions.turn_mark import TurnMark
-from sot_tui.base import paths
-from sot_tui.base.json_file import JsonFile
-from sot_tui.base.json_values import decode_stored, encode_value
+from sot_tui.base.json_file import StateFile
 from sot_tui.base.records import Record
+from sot_tui.engine.store import Store
 from sot_tui.fleet.agent_keys import parse_terminal_id
 from sot_tui.fleet.roster import get_roster
 lazy from sot_tui.engine.core import EngineCore
@@ -29,25 +25,24 @@ class ContinueRecord(Record):
     """The turn of that stop. Any later turn's stop is new, whatever its time."""
 
 
-class ContinueRecords:
-    """Stores a `ContinueRecord` for each agent that is continued automatically.
+_FILE = StateFile("continuing.json", dict[str, ContinueRecord], "agents")
+
+
+class ContinueRecords(Store[dict[str, ContinueRecord]]):
+    """Stores a `ContinueRecord` for each agent that is continued automatically, by queue key.
 
     Hold `lock` from reading a record to saving it. The methods raise UnreadableError.
     """
 
     def __init__(self, core: EngineCore) -> None:
-        self._core = core
+        super().__init__(core, _FILE, "prompts")
         self._clock = core.home.clock
-        self.lock = asyncio.Lock()
-        self._file = JsonFile(core.home.disk, f"{paths.tui_state_folder(core.environ)}/continuing.json")
-        self._records: Mapping[str, ContinueRecord] | None = None
-        """By queue key."""
 
     async def is_empty(self) -> bool:
-        return not await self._load()
+        return not await self.load()
 
     async def find(self, agent: AgentView) -> ContinueRecord | None:
-        return (await self._load()).get(agent.queue_key)
+        return (await self.load()).get(agent.queue_key)
 
     async def save(self, agent: AgentView, record: ContinueRecord | None) -> None:
         await self._save(agent.queue_key, record)
@@ -56,7 +51,7 @@ class ContinueRecords:
         """Have an agent continued after every stop. It takes an id, because the agent may be too new to be listed."""
         agent = get_roster(self._core.fleet).find(agent_id)
         key = agent.queue_key if agent and agent.queue_key else agent_id
-        record = (await self._load()).get(key, ContinueRecord())
+        record = (await self.load()).get(key, ContinueRecord())
         await self._save(key, record.replace(always=True))
 
     async def reopen_stop(self, agent: AgentView) -> None:
@@ -67,7 +62,7 @@ class ContinueRecords:
                 await self.save(agent, record.replace(handled_at=0.0))
 
     async def forget_removed_agents(self, rows: RowManager) -> None:
-        for key, record in (await self._load()).items():
+        for key, record in (await self.load()).items():
             if row_id := parse_terminal_id(key):
                 row = rows.find_terminal(row_id)
                 # A terminal that is newer than the record is another one with the same id.
@@ -78,23 +73,10 @@ class ContinueRecords:
             if is_gone:
                 await self._save(key, None)
 
-    async def _load(self) -> Mapping[str, ContinueRecord]:
-        def read() -> dict[str, ContinueRecord]:
-            return self._file.read_or_default_only_if_missing(
-                lambda fields: {key: decode_stored(ContinueRecord, data) for key, data in fields["agents"].items()}, {}
-            )
-
-        if self._records is None:
-            self._records = await self._core.run_in_thread("prompts", read)
-        return self._records
-
     async def _save(self, key: str, record: ContinueRecord | None) -> None:
-        records = {other: kept for other, kept in (await self._load()).items() if other != key}
+        records = {other: kept for other, kept in (await self.load()).items() if other != key}
         if record:
             # It never goes back with the clock, or the record would seem to be older than its terminal.
-            earlier = (await self._load()).get(key, record)
+            earlier = (await self.load()).get(key, record)
             records[key] = record.replace(written_at=max(self._clock.now(), earlier.written_at))
-        await self._core.run_in_thread(
-            "prompts", self._file.write_or_raise_user_error, {"agents": encode_value(records)}
-        )
-        self._records = records
+        await self._write(records)

@@ -12,7 +12,7 @@ from sot_tui.engine.prompts import route
 from sot_tui.fleet import queue_file
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.planned.conditions import NOW, ConditionVerdict, StartCondition
-from sot_tui.fleet.queue_file import QueueFileContents, StoredPrompt, StoredPromptQueue
+from sot_tui.fleet.queue_file import QUEUE_FILE, QueueFileContents, StoredPrompt, StoredPromptQueue
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values.prompts import SentPrompt
 lazy from sot_tui.engine.core import EngineCore
@@ -53,11 +53,9 @@ class PromptQueueStore:
     async def load(self) -> None:
         """Read the queue file. Raises UnreadableError. A corrupt file is renamed and reported, never overwritten."""
         home = self._core.home
-        path = queue_file.queue_file_path(self._core.environ)
+        path = QUEUE_FILE.get_path(self._core.environ)
         try:
-            self._stored = await self._core.run_in_thread(
-                "prompts", queue_file.read_queue_file, home, self._core.environ
-            )
+            self._stored = await self._core.run_in_thread("prompts", QUEUE_FILE.read, home.disk, self._core.environ)
         except OSError as error:
             if error.errno != errno.EBADMSG:
                 raise UnreadableError(f"the queued prompts in {path} could not be read: {error.strerror}") from error
@@ -116,7 +114,7 @@ class PromptQueueStore:
                 return
             try:
                 await self._core.run_in_thread(
-                    "prompts", queue_file.write_queue_file, self._core.home, self._core.environ, updated
+                    "prompts", QUEUE_FILE.write, self._core.home.disk, self._core.environ, updated
                 )
             except OSError as error:
                 raise RefusedError(f"the queue could not be saved: {error.strerror}") from error

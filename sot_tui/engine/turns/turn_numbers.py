@@ -15,7 +15,7 @@ from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.turns.last_turn import get_turn
-from sot_tui.fleet.turns.turn_file import NumberedTurns, read_turns, write_turns
+from sot_tui.fleet.turns.turn_file import TURN_FILE, NumberedTurns
 from sot_tui.fleet.turns.values import NO_TURN, TurnState
 lazy from sot_tui.agents.sessions.turn_mark import TurnMark
 lazy from sot_tui.engine.core import EngineCore
@@ -73,7 +73,7 @@ class TurnCounter:
 
     async def load(self) -> None:
         core = self._core
-        stored = await core.run_in_thread("storage", read_turns, core.home.disk, core.environ)
+        stored = await core.run_in_thread("storage", TURN_FILE.load_or_empty, core.home.disk, core.environ)
         if self._saved is None:  # another caller may have been faster
             self._saved = stored
             if stored.last_turn_number > core.fleet.last_turn_number or not core.fleet.turns:
@@ -115,7 +115,7 @@ class TurnCounter:
         current = self._get_published()
         try:
             if current != self._saved:
-                await core.run_in_thread("storage", write_turns, core.home.disk, core.environ, current)
+                await core.run_in_thread("storage", TURN_FILE.save, core.home.disk, core.environ, current)
         except UnreadableError as error:
             core.apply_event(ServiceFailed(_SERVICE, error.message, core.home.clock.now()))
             return False

@@ -2,33 +2,24 @@
 
 from collections.abc import Callable, Iterable, Mapping
 
-from sot_tui.base import paths
 from sot_tui.base.errors import UnreadableError, describe_error
-from sot_tui.base.json_file import JsonFile, stored_as
-from sot_tui.base.json_values import encode_value
+from sot_tui.base.json_file import StateFile
 from sot_tui.fleet.planned.proposals import Proposal
 lazy from sot_tui.comm.home import CommHome
 
-
-def _open_file(home: CommHome, environ: Mapping[str, str]) -> JsonFile:
-    return JsonFile(home.disk, f"{paths.tui_state_folder(environ)}/proposals.json")
-
-
-def read_proposals(home: CommHome, environ: Mapping[str, str]) -> tuple[Proposal, ...]:
-    """Raises UnreadableError."""
-    parse = stored_as(tuple[Proposal, ...], "proposals")
-    return _open_file(home, environ).read_or_default_only_if_missing(parse, (), "move it away to get proposals again")
+PROPOSAL_FILE = StateFile(
+    "proposals.json", tuple[Proposal, ...], "proposals", advice="move it away to get proposals again"
+)
 
 
 def update_proposals(
     home: CommHome, environ: Mapping[str, str], change: Callable[[tuple[Proposal, ...]], Iterable[Proposal]]
 ) -> tuple[Proposal, ...]:
     """Replace the proposals with what `change` makes of them, and return those from before. Raises SotError."""
-    file = _open_file(home, environ)
     try:
-        with file.hold_lock():
-            before = read_proposals(home, environ)
-            file.write({"proposals": encode_value(tuple(change(before)))})
+        with PROPOSAL_FILE.open(home.disk, environ).hold_lock():
+            before = PROPOSAL_FILE.load(home.disk, environ)
+            PROPOSAL_FILE.write(home.disk, environ, tuple(change(before)))
     except OSError as error:
         raise UnreadableError(f"the proposals could not be saved: {describe_error(error)}") from error
     return before

@@ -29,7 +29,7 @@ def read_own_task(home: CommHome, environ: Mapping[str, str]) -> TaskInList | No
     row = environ.get("SOT_WORKSPACE_ID")
     if not row:
         return None
-    contents = task_file.read_task_file(home, environ)
+    contents = task_file.TASK_FILE.load(home.disk, environ)
     root = environ.get("SOT_WORKSPACE_ROOT", "")
     own = next((stored for stored in _list_current(contents) if _runs_in(stored, row, root)), None)
     return TaskInList(own, list_siblings(contents, own.task)) if own else None

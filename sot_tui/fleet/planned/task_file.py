@@ -1,25 +1,19 @@
 """The planned tasks on disk: `tui/tasks.json`. The engine writes it; commands only read it."""
 
-from collections.abc import Mapping
-from functools import partial
-
 from sot_tui.agents.sessions.turn_mark import TurnMark
-from sot_tui.base import paths
-from sot_tui.base.json_file import JsonFile
-from sot_tui.base.json_values import decode_stored, encode_value, json_keys, none_as_zero
+from sot_tui.base.json_file import StateFile
+from sot_tui.base.json_values import json_keys, none_as_zero
 from sot_tui.base.records import Record
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.lifecycle.records import StartedTask, identify_list
 from sot_tui.fleet.planned.agents import TaskAgent
 from sot_tui.fleet.planned.conditions import ConditionVerdict
 from sot_tui.fleet.planned.values import PlannedTask
-lazy from sot_tui.comm.home import CommHome
 
 WAITING = "waiting"
 STARTING = "starting"
 FAILED = "failed"
 RUNNING = "running"
-_FILE_BYTES = 1 << 26
 
 
 class KeptEnvironment(Record):
@@ -136,19 +130,4 @@ class TaskFileContents(Record):
         return started
 
 
-def task_file_path(environ: Mapping[str, str]) -> str:
-    return f"{paths.tui_state_folder(environ)}/tasks.json"
-
-
-def _open_file(home: CommHome, environ: Mapping[str, str]) -> JsonFile:
-    return JsonFile(home.disk, task_file_path(environ), _FILE_BYTES)
-
-
-def read_task_file(home: CommHome, environ: Mapping[str, str]) -> TaskFileContents:
-    """Read the planned tasks. A missing file has none. Raises UnreadableError, also for a damaged file."""
-    parse = partial(decode_stored, TaskFileContents)
-    return _open_file(home, environ).read_or_default_only_if_missing(parse, TaskFileContents(()))
-
-
-def write_task_file(home: CommHome, environ: Mapping[str, str], contents: TaskFileContents) -> None:
-    _open_file(home, environ).write_or_raise_user_error(encode_value(contents))
+TASK_FILE = StateFile("tasks.json", TaskFileContents, empty=TaskFileContents(()), max_bytes=1 << 26)

@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 
 from sot_tui.base.errors import UnreadableError
-from sot_tui.fleet.planned.task_file import read_task_file
+from sot_tui.fleet.planned.task_file import TASK_FILE
 from sot_tui.fleet.queries.branch_titles import collect_task_titles_by_folder
 lazy from sot_tui.comm.home import CommHome
 lazy from sot_tui.fleet.values.fleet import Fleet
@@ -15,7 +15,7 @@ def read_task_folders(home: CommHome, environ: Mapping[str, str], fleet: Fleet) 
     The title is "" if the task's agent has been removed.
     """
     try:
-        finished = read_task_file(home, environ).finished
+        finished = TASK_FILE.load(home.disk, environ).finished
     except UnreadableError:
         return None
     without_titles = {stored.task.folder: "" for stored in finished}

@@ -21,7 +21,7 @@ from sot_tui.comm import inbox, lock_inspection, names
 from sot_tui.comm.lock_files import LockFileState
 from sot_tui.fleet import from_registry, mail_notice_failures, session_matching, snoozes, unopened_mail
 from sot_tui.fleet.roster import get_roster
-from sot_tui.fleet.status.reviews import read_reviews
+from sot_tui.fleet.status.reviews import REVIEW_FILE
 from sot_tui.fleet.values.engine import ServiceFailure
 from sot_tui.fleet.values.fleet import Fleet
 from sot_tui.fleet.values.mail import InboxSummary, MailCountStatus
@@ -42,8 +42,8 @@ lazy from sot_tui.fleet.planned import task_file
 lazy from sot_tui.fleet.queue_file import QueueFileContents
 lazy from sot_tui.fleet.status import peer_mail
 lazy from sot_tui.fleet.status.peer_mail import read_peer_mail
-lazy from sot_tui.fleet.turns.turn_file import read_turns
-lazy from sot_tui.git.decisions.decision_file import read_decisions
+lazy from sot_tui.fleet.turns.turn_file import TURN_FILE
+lazy from sot_tui.git.decisions.decision_file import DECISION_FILE
 lazy from sot_tui.git.merges.pending.offers import read_offers
 lazy from sot_tui.git.merges.pending.shell_landings import read_landing_folders
 lazy from sot_tui.git.pulls.cache import PullRequestCache
@@ -196,7 +196,7 @@ def _with_questions_to_user(home: CommHome, fleet: Fleet) -> Fleet:
 def _read_prompt_queues(home: CommHome, environ: Mapping[str, str]) -> tuple[QueueFileContents, str]:
     """Return the stored prompt queues, and an error message that is empty if they could be read."""
     try:
-        return queue_file.read_queue_file(home, environ), ""
+        return queue_file.QUEUE_FILE.read(home.disk, environ), ""
     except OSError as error:
         return queue_file.QueueFileContents({}), f"the queued prompts could not be read: {error.strerror}"
 
@@ -213,18 +213,18 @@ def with_task_files(home: CommHome, environ: Mapping[str, str], fleet: Fleet) ->
 
     Also returns an error message for each service, which is empty if its files could be read.
     """
-    fleet = fleet.replace(**asdict(read_turns(home.disk, environ)))
+    fleet = fleet.replace(**asdict(TURN_FILE.load_or_empty(home.disk, environ)))
     errors = dict.fromkeys(("reviewers", "checks", "merges", "planned tasks"), "")  # in the order that they are shown
     with _noting_unreadable_file(errors, "planned tasks"):
-        tasks = task_file.read_task_file(home, environ)
+        tasks = task_file.TASK_FILE.load(home.disk, environ)
         fleet = fleet.replace(planned_tasks=tasks.planned, started_tasks=tasks.started)
-        fleet = fleet.replace(decisions=read_decisions(home.disk, environ))
+        fleet = fleet.replace(decisions=DECISION_FILE.load(home.disk, environ))
     with _noting_unreadable_file(errors, "checks"):
         checks = read_checks(home, environ)
         if checks and endpoints.find_running_engine(home, environ):  # only an engine notices that a result has lapsed
             fleet = fleet.replace(checks=checks)
     with _noting_unreadable_file(errors, "reviewers"):
-        fleet = fleet.replace(reviews=read_reviews(home, environ))
+        fleet = fleet.replace(reviews=REVIEW_FILE.load(home.disk, environ))
     with _noting_unreadable_file(errors, "merges"):
         fleet = fleet.replace(merges=read_merges(home.disk, environ), shell_landings=read_landing_folders(environ))
         fleet = fleet.replace(offers=read_offers(environ))

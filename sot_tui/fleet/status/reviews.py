@@ -1,14 +1,9 @@
 """The state of a review by an agent, its wording, and its file `tui/reviewers.json`, which only the engine writes."""
 
-from collections.abc import Mapping
-
 from sot_tui.agents import catalog
-from sot_tui.base import paths
+from sot_tui.base.json_file import StateFile
 from sot_tui.base.records import Record
 lazy from sot_tui.agents.sessions.session import Session
-lazy from sot_tui.base.json_file import JsonFile
-lazy from sot_tui.base.json_values import decode_stored
-lazy from sot_tui.comm.home import CommHome
 lazy from sot_tui.git.status import GitStatus
 
 AFTER_CHECK = "after_check"
@@ -93,12 +88,5 @@ def review_as_json(review: AgentReview | None) -> dict[str, object] | None:
     }
 
 
-def reviews_file_path(environ: Mapping[str, str]) -> str:
-    return f"{paths.tui_state_folder(environ)}/reviewers.json"
-
-
-def read_reviews(home: CommHome, environ: Mapping[str, str]) -> dict[str, AgentReview]:
-    """Return the reviews by folder. Raises UnreadableError."""
-    return JsonFile(home.disk, reviews_file_path(environ)).read_or_default_only_if_missing(
-        lambda fields: {folder: decode_stored(AgentReview, review) for folder, review in fields["reviews"].items()}, {}
-    )
+REVIEW_FILE = StateFile("reviewers.json", dict[str, AgentReview], "reviews")
+"""By folder."""

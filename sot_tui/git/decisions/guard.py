@@ -10,7 +10,7 @@ from sot_tui.base.errors import SotError, describe_error
 from sot_tui.git import worktrees
 from sot_tui.git.decisions import recording
 from sot_tui.git.decisions.clearance import Clearance
-from sot_tui.git.decisions.decision_file import read_decisions
+from sot_tui.git.decisions.decision_file import DECISION_FILE
 from sot_tui.git.decisions.rejected import RejectedWorkFinder
 from sot_tui.git.reviews.objects import ReviewDiffReader
 from sot_tui.git.reviews.values import DiffRange, ReviewedVersion
@@ -23,7 +23,7 @@ lazy from sot_tui.git.decisions.values import Decision
 def read_clearance(disk: Disk, checkout: Checkout, target: str, only: Collection[str] | None = None) -> Clearance:
     """Compare a checkout with the stored decisions. `only` names the files that land, if the others do not."""
     try:
-        decisions = read_decisions(disk, os.environ).values()
+        decisions = DECISION_FILE.load(disk, os.environ).values()
         rejection = _find_rejection(decisions, checkout, target)
         decision = recording.find_decision(decisions, checkout.git_folder)
         latest = decision or recording.find_decision_before_restore(decisions, checkout)
@@ -39,7 +39,7 @@ def read_clearance(disk: Disk, checkout: Checkout, target: str, only: Collection
 def read_rejection(disk: Disk, checkout: Checkout, target: str) -> str | None:
     """Return only `Clearance.rejection`, for a landing that has already fixed the files that it takes."""
     try:
-        return _find_rejection(read_decisions(disk, os.environ).values(), checkout, target)
+        return _find_rejection(DECISION_FILE.load(disk, os.environ).values(), checkout, target)
     except (SotError, OSError) as error:
         return _describe_unknown(error)
 

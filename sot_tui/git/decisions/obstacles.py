@@ -8,7 +8,7 @@ from sot_tui.git import checkout as checkouts
 from sot_tui.git.branches import base_branch, refs
 from sot_tui.git.checkout import Checkout
 from sot_tui.git.decisions import recording
-from sot_tui.git.decisions.decision_file import read_decisions
+from sot_tui.git.decisions.decision_file import DECISION_FILE
 from sot_tui.git.decisions.moving import FollowerMove, MoveConflict, MovedTask
 from sot_tui.git.decisions.rejected import RejectedWorkFinder
 from sot_tui.git.merges import dry_run, locking, planning, prompts, uncommitted
@@ -41,7 +41,7 @@ def remove_obstacle(context: MergeContext, folder: str) -> Remedy:
 
 
 def make_finder(context: MergeContext, checkout: Checkout) -> RejectedWorkFinder:
-    return RejectedWorkFinder(checkout, read_decisions(context.home.disk, os.environ).values())
+    return RejectedWorkFinder(checkout, DECISION_FILE.load(context.home.disk, os.environ).values())
 
 
 def _ask_to_return_to_branch(checkout: Checkout) -> Remedy | None:

@@ -11,31 +11,28 @@ from contextlib import suppress
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import UnreadableError
-from sot_tui.base.json_file import JsonFile, stored_as
+from sot_tui.base.json_file import StateFile
 from sot_tui.git.outcomes.folder_ids import ensure_folder_id, make_id, read_folder_id, write_folder_id
 from sot_tui.git.outcomes.task_records import TaskRecords, read_task_records
 
-
-def _open_file(environ: Mapping[str, str]) -> JsonFile:
-    return JsonFile(Disk(), f"{paths.tui_state_folder(environ)}/repositories.json")
+_FILE = StateFile("repositories.json", dict[str, str], "repositories")
 
 
 def read_known_repositories(environ: Mapping[str, str]) -> dict[str, str]:
     """Return each repository's id by its shared git folder. A damaged list is built again as agents work."""
-    stored: dict[str, str] = _open_file(environ).read_or_default(stored_as(dict[str, str], "repositories"), {})
+    stored = _FILE.load_or_empty(Disk(), environ)
     return {os.fsdecode(common.encode("latin-1", "replace")): folder_id for common, folder_id in stored.items()}
 
 
-def _write(file: JsonFile, repositories: Mapping[str, str]) -> None:
+def _write(environ: Mapping[str, str], repositories: Mapping[str, str]) -> None:
     # Each byte of a path is one character, because a path that is not UTF-8 has no form in strict JSON.
     stored = {os.fsencode(common).decode("latin-1"): folder_id for common, folder_id in repositories.items()}
-    file.write({"repositories": stored})
+    _FILE.write(Disk(), environ, stored)
 
 
 def remember_repository(environ: Mapping[str, str], common: str, *, moved_from: str | None = None) -> None:
     """Add a repository to the list. Raises OSError."""
-    file = _open_file(environ)
-    with file.hold_lock():
+    with _FILE.open(Disk(), environ).hold_lock():
         known = read_known_repositories(environ)
         updated = {path: folder_id for path, folder_id in known.items() if path != moved_from}
         own_id = ensure_folder_id(common)
@@ -45,7 +42,7 @@ def remember_repository(environ: Mapping[str, str], common: str, *, moved_from: 
             write_folder_id(common, own_id)
         updated[common] = own_id
         if updated != known:
-            _write(file, updated)
+            _write(environ, updated)
 
 
 def find_former_location(environ: Mapping[str, str], common: str) -> str | None:

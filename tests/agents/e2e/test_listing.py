@@ -131,7 +131,7 @@ def test_task_sees_each_fellow_task_once_and_runs_no_program_that_an_agent_could
         StoredTask(make_task("later")),
     )
     tasks = tuple(stored.replace(task=stored.task.replace(project=str(project))) for stored in tasks)
-    task_file.write_task_file(get_current_comm_home(), os.environ, TaskFileContents(tasks))
+    task_file.TASK_FILE.save(get_current_comm_home().disk, os.environ, TaskFileContents(tasks))
     path = f"{machine.home}/tools:{os.environ['PATH']}"
     listing = run_list(machine, SOT_WORKSPACE_ID="ws-tax", PATH=path, GIT_TRACE=str(witness))
     assert not witness.exists(), witness.read_text()

@@ -9,7 +9,7 @@ from sot_tui.agents.sessions.turn_mark import TurnMark
 from sot_tui.git import copies, ignored_files
 from sot_tui.git.decisions import recording
 from sot_tui.git.decisions.clearance import Clearance
-from sot_tui.git.decisions.decision_file import write_decisions
+from sot_tui.git.decisions.decision_file import DECISION_FILE
 from sot_tui.git.decisions.values import Decision
 from sot_tui.git.merges import landing, planning, records, steps, uncommitted, wording
 from sot_tui.git.merges.context import MergeFailureReason, MergeResult, MergeStage
@@ -82,7 +82,9 @@ def test_task_that_was_rejected_since_its_plan_stays(repo):
     tasks = plan_tasks(repo, "ab")
     snapshot = recording.take_snapshot(os.environ, str(repo.a))
     work = recording.describe_work(snapshot, is_rejected=True)
-    write_decisions(repo.home.disk, os.environ, {"a": Decision(rejected_version=snapshot.require_version(), work=work)})
+    DECISION_FILE.save(
+        repo.home.disk, os.environ, {"a": Decision(rejected_version=snapshot.require_version(), work=work)}
+    )
     assert "was rejected" in repo.land(*tasks)[0].message
     assert repo.files() == ["b"]
 

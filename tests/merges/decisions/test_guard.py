@@ -8,7 +8,7 @@ import pytest
 
 from sot_tui.git.checkout import find_checkout
 from sot_tui.git.decisions import guard, recording
-from sot_tui.git.decisions.decision_file import write_decisions
+from sot_tui.git.decisions.decision_file import DECISION_FILE
 from sot_tui.git.decisions.values import Decision
 from sot_tui.git.outcomes.folder_ids import read_folder_id, write_folder_id
 from sot_tui.git.outcomes.lost_folders import restore_folder
@@ -22,7 +22,7 @@ def decide(repo, folder, *, is_rejected=False, **work_facts):
     snapshot = recording.take_snapshot(os.environ, str(folder))
     work = recording.describe_work(snapshot, is_rejected=is_rejected).replace(**work_facts)
     version = {"rejected_version" if is_rejected else "accepted_version": snapshot.require_version()}
-    write_decisions(repo.home.disk, os.environ, {"task": Decision(work=work, **version)})
+    DECISION_FILE.save(repo.home.disk, os.environ, {"task": Decision(work=work, **version)})
 
 
 def read(repo, folder, target="main", only=None):

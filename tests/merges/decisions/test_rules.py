@@ -8,7 +8,7 @@ from sot_tui.agents.occupant import AgentOrShellInFolder
 from sot_tui.base.errors import RefusedError
 from sot_tui.git.checkout import find_checkout
 from sot_tui.git.decisions import chaining, guard, obstacles, recording
-from sot_tui.git.decisions.decision_file import write_decisions
+from sot_tui.git.decisions.decision_file import DECISION_FILE
 from sot_tui.git.decisions.values import Decision
 
 
@@ -31,7 +31,7 @@ def add_task(repo, name, base):
 def reject(repo, name):
     snapshot = recording.take_snapshot(os.environ, str(repo.tree(name)))
     work = recording.describe_work(snapshot, is_rejected=True)
-    write_decisions(
+    DECISION_FILE.save(
         repo.home.disk, os.environ, {name: Decision(rejected_version=snapshot.require_version(), work=work)}
     )
 

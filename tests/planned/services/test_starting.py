@@ -7,6 +7,7 @@ import pytest
 
 from sot_tui.agents.sessions.usage import RateLimitWindow, SessionUsage
 from sot_tui.base.errors import RefusedError, UnreadableError
+from sot_tui.base.json_file import StateFile
 from sot_tui.engine.checks.store import CheckStore
 from sot_tui.engine.client import StartRowResult
 from sot_tui.engine.limits.auto_continue import AutoContinuer
@@ -212,7 +213,7 @@ async def test_place_is_taken_while_its_tasks_start_is_being_saved(engine, monke
     free = places.count_free_places()
     await engine.plan(StoredTask(make_task()))
     while_saving = []
-    monkeypatch.setattr(task_file, "write_task_file", lambda *_: while_saving.append(places.count_free_places()))
+    monkeypatch.setattr(StateFile, "save", lambda *_: while_saving.append(places.count_free_places()))
     await schedule(engine)
     assert (while_saving, places.count_free_places()) == ([free - 1], free - 1)
 
@@ -239,7 +240,9 @@ async def test_scheduler_service_fails_if_a_start_cannot_be_saved(engine, monkey
 @pytest.mark.parametrize("is_inherited", [False, True])
 async def test_scheduler_starts_nothing_until_it_knows_who_is_working(engine, starts, is_inherited):
     if is_inherited:
-        task_file.write_task_file(engine.core.home, engine.core.environ, TaskFileContents((StoredTask(make_task()),)))
+        task_file.TASK_FILE.save(
+            engine.core.home.disk, engine.core.environ, TaskFileContents((StoredTask(make_task()),))
+        )
         await engine.plan()
     else:
         await engine.plan(StoredTask(make_task()))

@@ -17,9 +17,9 @@ from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus
 from sot_tui.fleet.queue_file import (
     BY_USER,
     INTERRUPTED,
+    QUEUE_FILE,
     QueueFileContents,
     StoredPromptQueue,
-    write_queue_file,
 )
 from sot_tui.fleet.values.prompts import Continuation
 from tests.prompts.prompt_scene import API, ENDED, LATER, SESSION, make_prompt
@@ -90,7 +90,7 @@ async def test_only_the_users_own_prompt_attaches_a_mentioned_file(engine, text,
 
 async def test_queues_that_are_not_loaded_stay_unchanged_and_a_later_start_finds_them(stopped_engine):
     engine = stopped_engine
-    write_queue_file(engine.core.home, os.environ, QueueFileContents({API: StoredPromptQueue((make_prompt(),))}))
+    QUEUE_FILE.write(engine.core.home.disk, os.environ, QueueFileContents({API: StoredPromptQueue((make_prompt(),))}))
     results = await engine.prompts.send_prompt(API, "new", ""), await engine.run_command(EditPrompt("next", "new"))
     assert all("not available" in result.reason for result in results)
     assert results[1].refusal

@@ -9,7 +9,7 @@ from sot_tui.base.errors import RefusedError, UnreadableError
 from sot_tui.engine.prompts import queues, route
 from sot_tui.engine.prompts.queues import PromptQueueStore, hold_after_interrupt
 from sot_tui.fleet.planned.conditions import NOW, ConditionVerdict
-from sot_tui.fleet.queue_file import AGENT_ENDED, BY_USER, UNDELIVERED, StoredPrompt, StoredPromptQueue, queue_file_path
+from sot_tui.fleet.queue_file import AGENT_ENDED, BY_USER, QUEUE_FILE, UNDELIVERED, StoredPrompt, StoredPromptQueue
 from sot_tui.fleet.values.prompts import Continuation
 from tests.prompts.prompt_scene import API, ENDED, LATER, make_prompt
 
@@ -26,7 +26,7 @@ def engine(stopped_engine):
 
 
 async def test_damaged_queue_file_is_set_aside_and_reported(engine):
-    path = Path(queue_file_path(os.environ))
+    path = Path(QUEUE_FILE.get_path(os.environ))
     path.parent.mkdir(parents=True)
     path.write_text('{"queues": my words')
     await engine.store.load()
@@ -36,7 +36,7 @@ async def test_damaged_queue_file_is_set_aside_and_reported(engine):
 
 
 async def test_unreadable_queue_file_is_not_set_aside_as_damaged(engine):
-    path = Path(queue_file_path(os.environ))
+    path = Path(QUEUE_FILE.get_path(os.environ))
     path.parent.mkdir(parents=True, exist_ok=True)
     path.symlink_to(path.name)  # a loop stops root too
     with pytest.raises(UnreadableError, match="could not be read"):

@@ -12,7 +12,7 @@ from sot_tui.engine.commands import HANDLERS, CommandHandler
 from sot_tui.engine.prompts import route
 from sot_tui.engine.prompts.continue_records import ContinueRecord, ContinueRecords
 from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus
-from sot_tui.fleet.queue_file import AGENT_ENDED, BY_USER, INTERRUPTED, UNDELIVERED, read_queue_file
+from sot_tui.fleet.queue_file import AGENT_ENDED, BY_USER, INTERRUPTED, QUEUE_FILE, UNDELIVERED
 from sot_tui.fleet.values.prompts import Continuation
 from sot_tui.fleet.values.registry import RegistryEntry
 from sot_tui.wake.input_box import DRAFT
@@ -319,7 +319,7 @@ async def test_prompt_waits_until_the_outcome_of_the_turn_is_reported(engine):
 
 async def test_attempt_is_saved_when_it_begins_and_its_id_is_remembered_afterwards(engine):
     async def deliver(_prompt):
-        stored.extend(read_queue_file(engine.core.home, os.environ).queues[API].prompts)
+        stored.extend(QUEUE_FILE.read(engine.core.home.disk, os.environ).queues[API].prompts)
         return DeliveryResult(DELIVERED)
 
     stored = []
@@ -327,7 +327,7 @@ async def test_attempt_is_saved_when_it_begins_and_its_id_is_remembered_afterwar
     await engine.enqueue("next")
     await sleep(1)
     assert [prompt.attempt for prompt in stored] == ["plugin:1"]
-    assert read_queue_file(engine.core.home, os.environ)[:2] == ({}, ("next",))
+    assert QUEUE_FILE.read(engine.core.home.disk, os.environ)[:2] == ({}, ("next",))
 
 
 CHANGES = {

@@ -302,7 +302,7 @@ def test_tasks_that_are_proposed_from_another_repository_are_for_the_agents_proj
     line = f'cd {make_repository(trees, "../docs")} && echo "- Add tax" > list.md && "$SOT" plan list.md'
     code, _, err = run_in_row(trees, line, trees.plain("claude"))
     assert (code, f"for your project, {trees.box.work}," in err) == (0, True), err
-    (proposal,) = proposal_file.read_proposals(CommHome(str(trees.box.comm)), trees.box.env)
+    (proposal,) = proposal_file.PROPOSAL_FILE.load(CommHome(str(trees.box.comm)).disk, trees.box.env)
     assert proposal.root == str(trees.box.work)
 
 

@@ -314,7 +314,7 @@ class PlannedTaskWaiter(AgentWaiter):
 
     def _get_result_if_agent_is_done(self, snapshot: registry.Registry) -> AgentWaitResult | None:
         # Read first: a task leaves this file only after its agent is listed.
-        task = task_file.read_task_file(self._home, os.environ).planned.get(self._task.id)
+        task = task_file.TASK_FILE.load(self._home.disk, os.environ).planned.get(self._task.id)
         if task:
             self._state = task.describe_wait(self._home.clock.now())
             return AgentWaitResult("failed", self._state) if task.held_since else None

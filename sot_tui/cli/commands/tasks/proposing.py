@@ -39,7 +39,7 @@ def build_refusal(why_not_user: str) -> RefusedError:
 def identify_proposer(home: CommHome) -> session_identity.SessionIdentity:
     """Return the calling agent. Raises RefusedError if it may not propose anything."""
     caller = identify_caller(home)
-    if make_terminal_agent_id(caller.row) in task_file.read_task_file(home, os.environ).started:
+    if make_terminal_agent_id(caller.row) in task_file.TASK_FILE.load(home.disk, os.environ).started:
         raise RefusedError("a planned task cannot propose tasks or a review; say what is needed in your answer instead")
     cannot_send = session_identity.explain_why_cannot_send(caller)
     if cannot_send:

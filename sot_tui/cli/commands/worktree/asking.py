@@ -11,7 +11,7 @@ from sot_tui.cli.shared.console import print_result
 from sot_tui.client import endpoints
 from sot_tui.client.local_engine import NOT_JOINED, NOT_RUNNING, EngineRefusal, LocalEngineClient
 from sot_tui.fleet.reading.current import update_engine
-from sot_tui.git.decisions.decision_file import read_decisions, write_decisions
+from sot_tui.git.decisions.decision_file import DECISION_FILE
 from sot_tui.git.merges.context import MergeFailureReason, MergeResult
 from sot_tui.identity import user_check
 lazy from sot_tui.comm.home import CommHome
@@ -53,10 +53,10 @@ def return_to_review(home: CommHome, agent: AgentView) -> None:
         update_engine(home, os.environ, [agent.work_folder])
         return
     with suppress(SotError):  # the next engine notices by itself
-        decisions = read_decisions(home.disk, os.environ)
+        decisions = DECISION_FILE.load(home.disk, os.environ)
         if agent.task_id in decisions:
             decisions[agent.task_id] = decisions[agent.task_id].replace(version="")
-            write_decisions(home.disk, os.environ, decisions)
+            DECISION_FILE.save(home.disk, os.environ, decisions)
 
 
 def find_engine_for_user(home: CommHome, timeout: float | None = None) -> LocalEngineClient | None:

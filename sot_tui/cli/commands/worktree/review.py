@@ -143,7 +143,7 @@ def _has_changes(folder: str) -> bool:
 
 def _wait_for_review(home: CommHome, engine: LocalEngineClient, folder: str) -> reviews.AgentReview:
     while True:
-        review = reviews.read_reviews(home, os.environ).get(folder, reviews.NO_REVIEW)
+        review = reviews.REVIEW_FILE.load(home.disk, os.environ).get(folder, reviews.NO_REVIEW)
         if review.state == reviews.DONE:
             return review
         if review.state != reviews.RUNNING:

@@ -44,7 +44,7 @@ def keep_environment(
         "-S",
         "-c",
         _KEEPER,
-        task_file.task_file_path(engine_env),
+        task_file.TASK_FILE.get_path(engine_env),
         token,
         str(KEEPER_POLL_SECS),
     )
@@ -85,6 +85,6 @@ def read_keeper(engine_env: Mapping[str, str], stored: StoredTask) -> dict[str, 
 
 def find_task_in_terminal(home: CommHome, engine_env: Mapping[str, str], row: str) -> StoredTask | None:
     with suppress(SotError):
-        contents = task_file.read_task_file(home, engine_env)
+        contents = task_file.TASK_FILE.load(home.disk, engine_env)
         return next((stored for stored in (*contents.tasks, *contents.finished) if stored.row == row), None)
     return None

@@ -9,8 +9,7 @@ from collections.abc import Mapping
 from sot_tui.agents.sessions.turn_mark import TurnMark
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
-from sot_tui.base.json_file import JsonFile, stored_as
-from sot_tui.base.json_values import encode_value
+from sot_tui.base.json_file import StateFile
 from sot_tui.base.records import Record
 
 OFFERED_REFS = "refs/sot-tui/offered"
@@ -55,23 +54,19 @@ class Offer(Record):
         return next((task for task in self.tasks if task.folder == folder), None)
 
 
-def _open_file(environ: Mapping[str, str]) -> JsonFile:
-    return JsonFile(Disk(), f"{paths.tui_state_folder(environ)}/offers.json")
+_FILE = StateFile("offers.json", tuple[Offer, ...], "offers", advice="delete it, and merge again what was not fetched")
 
 
 def read_offers(environ: Mapping[str, str]) -> dict[str, Offer]:
     """Return each copy's offer by the copy's main folder. Raises UnreadableError."""
-    advice = "delete it, and merge again what was not fetched"
-    stored = _open_file(environ).read_or_default_only_if_missing(stored_as(tuple[Offer, ...], "offers"), (), advice)
-    return {offer.repository: offer for offer in stored}
+    return {offer.repository: offer for offer in _FILE.load(Disk(), environ)}
 
 
 def replace_offer(environ: Mapping[str, str], repository: str, offer: Offer | None) -> None:
     """Store a copy's only offer, or that it has none. Raises UnreadableError or OSError."""
-    file = _open_file(environ)
-    with file.hold_lock():
+    with _FILE.open(Disk(), environ).hold_lock():
         offers = {**read_offers(environ), repository: offer}
-        file.write_or_raise_user_error({"offers": encode_value(list(filter(None, offers.values())))})
+        _FILE.save(Disk(), environ, tuple(filter(None, offers.values())))
 
 
 def find_offer_of_project(offers: Mapping[str, Offer], folder: str) -> Offer | None:

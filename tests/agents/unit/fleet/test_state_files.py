@@ -63,7 +63,7 @@ def test_saving_snoozes_and_unopened_mail_keeps_those_of_another_comm_home(scene
 def test_queue_without_its_prompts_is_damaged_rather_than_empty(scene):
     write_state(scene, "prompts.json", {"queues": {"row:r": {}}, "delivered": []})
     with pytest.raises(DamagedFileError):
-        queue_file.read_queue_file(scene.home, scene.environ)
+        queue_file.QUEUE_FILE.read(scene.home.disk, scene.environ)
 
 
 def test_updated_marks_are_saved(scene):

@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from sot_tui.base.disk import Disk
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.daemon.moving import rewrite_paths_after_folder_move
-from sot_tui.git.decisions.decision_file import read_decisions
+from sot_tui.git.decisions.decision_file import DECISION_FILE
 from sot_tui.git.merges.context import MergeContext
 from sot_tui.git.pulls.cache import PullRequestCache
 from sot_tui.git.pulls.combined import following
@@ -122,7 +122,7 @@ class World:
             self.edit(task)
 
         def has_decision_ended():
-            decision = read_decisions(Disk(), os.environ).get(task.agent.task_id)
+            decision = DECISION_FILE.load(Disk(), os.environ).get(task.agent.task_id)
             return decision is None or decision.is_acceptance_outdated
 
         until(lambda: task.lines <= self.checker.read_kept_lines(), "the turn's work is kept")

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui.fleet.queue_file import queue_file_path
+from sot_tui.fleet.queue_file import QUEUE_FILE
 from tests.planned.night import Night, git
 from tests.support.polling import until
 from tests.system.live.fake_api import OVERLOADED, ToolCall
@@ -124,7 +124,7 @@ def merge_in_the_morning(window, count):
 @pytest.mark.parametrize("agent", ["claude", "codex"])
 def test_power_that_fails_while_the_task_is_delivered_loses_nothing(machine, subscribe, agent):
     night = Night(machine)
-    queues = Path(queue_file_path(os.environ))
+    queues = Path(QUEUE_FILE.get_path(os.environ))
     projects, _ = prepare(night, subscribe, ("- once", "- once"))
     machine.start()
     night.plan_list("- once", "--agent", agent, project=projects[agent])
@@ -138,7 +138,7 @@ def test_power_that_fails_while_the_task_is_delivered_loses_nothing(machine, sub
 @pytest.mark.parametrize("by_user", [False, True])
 def test_continue_that_is_lost_is_repeated_unless_the_user_removed_it(machine, subscribe, by_user):
     night = Night(machine)
-    queues = Path(queue_file_path(os.environ))
+    queues = Path(QUEUE_FILE.get_path(os.environ))
     _, (claude, _) = prepare(night, subscribe, ("- once", "- once"))
     machine.start()
     claude.plan.used = 100

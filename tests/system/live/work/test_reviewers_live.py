@@ -8,7 +8,7 @@ import time
 import pytest
 
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.fleet.status.reviews import read_reviews
+from sot_tui.fleet.status.reviews import REVIEW_FILE
 from tests.reviews.repos import commit, files_below
 from tests.reviews.scripted_reviewer import finding
 from tests.support.polling import until
@@ -74,7 +74,7 @@ def test_reviewer_changes_no_file_even_if_told_to_and_the_settings_allow_it(mach
     assert machine.run_engine_command("request_review", folder=str(project), reviewer=agent)["good"]
 
     def review():
-        return read_reviews(get_current_comm_home(), os.environ)[str(project)]
+        return REVIEW_FILE.load(get_current_comm_home().disk, os.environ)[str(project)]
 
     until(lambda: api.requests, review)
     listed = machine.list_json()

@@ -16,8 +16,8 @@ from sot_tui.fleet.queue_file import StoredPrompt, StoredPromptQueue
 def read_queues(folder: Path, queue: object) -> object:
     home = get_current_comm_home()
     environ = {"HOME": str(folder)}
-    JsonFile(home.disk, queue_file.queue_file_path(environ)).write({"queues": {"a": queue}, "delivered": []})
-    return queue_file.read_queue_file(home, environ).queues
+    JsonFile(home.disk, queue_file.QUEUE_FILE.get_path(environ)).write({"queues": {"a": queue}, "delivered": []})
+    return queue_file.QUEUE_FILE.read(home.disk, environ).queues
 
 
 def test_codec_with_named_tuples_loads_no_slow_module() -> None:
