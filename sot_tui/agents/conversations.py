@@ -108,8 +108,7 @@ def read_stored_agent_config_folder(home: CommHome, row_folder: str, agent: str)
 
 def _write_file_in_row_folder(home: CommHome, row_folder: str, name: str, text: str) -> None:
     paths.make_folder(home.disk, row_folder)
-    temp_path = f"{row_folder}/.{FILE}.{home.procs.pid()}.{home.procs.next_temp_file_number()}"
-    home.disk.replace(temp_path, f"{row_folder}/{name}", os.fsencode(text))
+    home.disk.write_atomically(f"{row_folder}/{name}", os.fsencode(text))
 
 
 def store_reported_conversation_id(

@@ -41,8 +41,7 @@ def read_permission_mode_from_screen(table: AgentDefinition, lines: Sequence[str
 
 def store_permission_mode(disk: Disk, row_folder: str, table: AgentDefinition, mode: str) -> None:
     """Store the permission mode that an agent shows on its screen. Raises OSError."""
-    path = _permission_mode_file_path(row_folder, table)
-    disk.replace(f"{path}.draft", path, f"{mode}\n".encode())
+    disk.write_atomically(_permission_mode_file_path(row_folder, table), f"{mode}\n".encode())
 
 
 def read_shown_permission_mode(disk: Disk, table: AgentDefinition, row_folder: str, since: float) -> str | None:

@@ -225,8 +225,15 @@ class Disk:
         finally:
             self.close(descriptor)
 
+    def write_atomically(self, path: str, data: bytes, mode: int | None = None) -> None:
+        """Create or replace a file, so that a reader sees either its old contents or all of `data`."""
+        folder, name = os.path.split(path)
+        # Hidden from those who list the folder, and random because a pid is not unique across machines or sandboxes.
+        temp_name = f".{name[:50]}.tmp.{int.from_bytes(os.urandom(6))}"
+        self.replace(os.path.join(folder, temp_name), path, data, mode)
+
     def replace(self, temp_path: str, path: str, data: bytes, mode: int | None = None) -> None:
-        """Replace a file atomically: write and flush `temp_path`, then rename it to `path`."""
+        """Write and flush `temp_path`, then rename it to `path`. For files whose temporary name others rely on."""
         try:
             self.write_new_file(temp_path, data)
             if mode is not None:

@@ -7,7 +7,6 @@ an error, and is kept as `NAME.damaged-TIME` if it is replaced. One of a newer f
 import errno
 import fcntl
 import os
-from _thread import get_ident
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from typing import Any
@@ -107,7 +106,7 @@ class JsonFile(Record):
                 self.disk.link(self.path, f"{self.path}.damaged-{int(self.disk.stat(self.path).st_mtime)}")
         paths.make_folder(self.disk, os.path.dirname(self.path))
         data = jsonline.encode_strict_json(add_format_version(fields) if self.is_versioned else fields).encode()
-        self.disk.replace(f"{self.path}.tmp.{os.getpid()}.{get_ident()}", self.path, data)
+        self.disk.write_atomically(self.path, data)
 
     def write_or_raise_user_error(
         self, fields: Mapping[str, object], parse: Callable[[dict[str, Any]], object] = dict

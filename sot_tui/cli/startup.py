@@ -94,5 +94,5 @@ def _ask_once_for_restart(home: CommHome) -> str | None:
     if user_check.explain_why_caller_is_not_user(home, os.environ, os.getpid()):
         return None
     with suppress(OSError):
-        home.disk.replace(f"{marker}.tmp.{os.getpid()}", marker, process)
+        home.disk.write_atomically(marker, process)
     return f"An older version is still running: {versions.format_upgrade_advice(home, os.environ)}"

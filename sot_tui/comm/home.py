@@ -94,9 +94,8 @@ class CommHome(Record):
 
     def replace_file(self, path: str, data: bytes, mode: int | None = None) -> None:
         """Write any file atomically, creating its folder if needed. Raises OSError."""
-        folder = os.path.dirname(path)
-        paths.make_folder(self.disk, folder)
-        self.disk.replace(f"{folder}/.{self.procs.pid()}.{self.procs.next_temp_file_number()}.tmp", path, data, mode)
+        paths.make_folder(self.disk, os.path.dirname(path))
+        self.disk.write_atomically(path, data, mode)
 
 
 def resolve_comm_home_path(environ: dict[str, str] | os._Environ[str]) -> str:

@@ -38,7 +38,7 @@ def record_earlier_changes(top: str) -> None:
         return
     paths.make_folder(Disk(), os.path.dirname(path))
     entries = (f"{stat_signature(f'{top}/{entry[3:]}')} {entry[3:]}" for entry in status)
-    Disk().replace(f"{path}.tmp.{os.getpid()}", path, runner.join_with_nul(entries))
+    Disk().write_atomically(path, runner.join_with_nul(entries))
 
 
 def find_earlier_changes(top: str, uncommitted: Iterable[str], started_at: float = 0.0) -> EarlierChanges:

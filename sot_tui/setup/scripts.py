@@ -297,7 +297,5 @@ def _write_if_changed(home: CommHome, path: str, data: bytes, mode: int) -> bool
         if stat.S_IMODE(disk.stat(path).st_mode) != mode:
             disk.chmod(path, mode)
         return False
-    folder, name = os.path.split(path)
-    temp_path = f"{folder}/.{name}.{home.procs.pid()}.{home.procs.next_temp_file_number()}.tmp"
-    disk.replace(temp_path, path, data, mode)
+    disk.write_atomically(path, data, mode)
     return True

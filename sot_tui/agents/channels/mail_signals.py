@@ -46,7 +46,7 @@ class NewMailSignalFile(Record):
         self._create_empty_file(self.path)
         with suppress(FileNotFoundError):
             previous = disk.read_with_size_limit(f"{directory}/.of-{agent_pid}", 1024)
-        disk.replace(f"{directory}/.new-{self.home.procs.pid()}", f"{directory}/.of-{agent_pid}", session.encode())
+        disk.write_atomically(f"{directory}/.of-{agent_pid}", session.encode())
         return previous.decode("ascii", "replace")
 
     def notify_session(self) -> None:

@@ -89,7 +89,7 @@ class AttachmentStore:
         path = self.get_path(attachment)
         try:
             paths.make_folder(self._disk, os.path.dirname(path))
-            self._disk.replace(f"{path}~{os.urandom(4).hex()}", path, data)
+            self._disk.write_atomically(path, data)
         except OSError as error:
             raise RefusedError(f"{name} could not be copied: {error.strerror}") from error
         return attachment

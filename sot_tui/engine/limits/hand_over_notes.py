@@ -65,7 +65,7 @@ def write_notes(core: EngineCore, agent: AgentView, path: str, first: AgentInPro
     folder = os.path.dirname(path)
     paths.make_folder(core.home.disk, folder)
     for target, text in ((f"{folder}/{TASK_FILE}", task), (path, "\n\n".join(parts) + "\n")):
-        core.home.disk.replace(f"{target}.tmp", target, text.encode(errors="replace"))
+        core.home.disk.write_atomically(target, text.encode(errors="replace"))
     return denied
 
 

@@ -241,7 +241,7 @@ class UserMailStore:
         for old in opened_mail.select_dispensable(self._home, list(marks)[:-MARKS_LIMIT]):
             del marks[old]
         self._marks_at_rewrite = len(marks)
-        self._replace_file(f"{self.folder}/opened", "".join(key.format() for key in marks).encode())
+        self._disk.write_atomically(f"{self.folder}/opened", "".join(key.format() for key in marks).encode())
         self._marks_signature = self._read_marks_signature()
 
     # -- drafts --------------------------------------------------------------------------------------------------------
@@ -301,7 +301,7 @@ class UserMailStore:
     def _write_draft(self, draft: SavedDraft) -> None:
         path = self._draft_path(draft.slot)
         json_file.JsonFile(self._disk, path).raise_if_newer_format()
-        self._replace_file(path, json.dumps(json_file.add_format_version(encode_value(draft))).encode("ascii"))
+        self._disk.write_atomically(path, json.dumps(json_file.add_format_version(encode_value(draft))).encode("ascii"))
 
     def _draft_path(self, slot: str) -> str:
         return f"{self.folder}/drafts/{opened_mail.name_state_file(slot)}.json"
@@ -373,7 +373,7 @@ class UserMailStore:
                 self._disk.mkdir(path)
         # The folder's name is a hash, so this file records which mail folder it belongs to.
         if path == self.folder:
-            self._replace_file(
+            self._disk.write_atomically(
                 f"{self.folder}/{former_names.HOME_FILE}", f"{self._home.path}\n".encode(errors="surrogateescape")
             )
 
@@ -384,10 +384,6 @@ class UserMailStore:
     def _append_to_file(self, path: str, line: str) -> None:
         with self._disk.opened(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND) as descriptor:
             self._disk.write(descriptor, line.encode())
-
-    def _replace_file(self, path: str, data: bytes) -> None:
-        temp_path = f"{path}.{self._home.procs.pid()}.{self._home.procs.next_temp_file_number()}"
-        self._disk.replace(temp_path, path, data)
 
 
 def _parse_draft(fields: dict[str, Any]) -> SavedDraft:

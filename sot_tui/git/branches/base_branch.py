@@ -23,6 +23,7 @@ import re
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 
+from sot_tui.base.disk import Disk
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.records import Record
 from sot_tui.git import worktrees
@@ -75,10 +76,8 @@ def read_worktree_origin(git_folder: str) -> WorktreeOrigin | None:
 
 def write_worktree_origin(git_folder: str, origin: WorktreeOrigin) -> None:
     """Atomically record the branch and commit that a worktree was created from. May raise OSError."""
-    path = f"{git_folder}/{worktrees.ORIGIN_FILE}"
-    with open(f"{path}.new", "w", encoding="utf-8", errors="surrogateescape") as file:
-        file.write(worktrees.format_worktree_origin(origin))
-    os.replace(f"{path}.new", path)
+    data = worktrees.format_worktree_origin(origin).encode(errors="surrogateescape")
+    Disk().write_atomically(f"{git_folder}/{worktrees.ORIGIN_FILE}", data, 0o644)
     kept_reflog.link_reflog(git_folder)
 
 

@@ -31,7 +31,7 @@ def mark(top: str) -> None:
 
 def _create(path: str) -> None:
     paths.make_folder(Disk(), os.path.dirname(path))
-    Disk().replace(f"{path}.{os.urandom(4).hex()}", path, b"")
+    Disk().write_atomically(path, b"")
 
 
 def unmark(top: str) -> None:

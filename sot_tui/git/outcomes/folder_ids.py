@@ -28,7 +28,7 @@ def read_folder_id(git_folder: str) -> str | None:
 
 def write_folder_id(git_folder: str, folder_id: str) -> None:
     """Raises OSError."""
-    Disk().replace(f"{git_folder}/{_FILE}.{make_id()}", f"{git_folder}/{_FILE}", f"{folder_id}\n".encode())
+    Disk().write_atomically(f"{git_folder}/{_FILE}", f"{folder_id}\n".encode())
 
 
 def ensure_folder_id(git_folder: str) -> str:

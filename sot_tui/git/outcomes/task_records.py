@@ -213,8 +213,7 @@ class RecordEditor:
             elif old is records.by_id[old.id] and old.id in pending:  # of two lines with one id, the later counts
                 lines.append(_format_line(pending[old.id]))
         lines += [_format_line(record) for record in pending.values() if record.id not in records.by_id]
-        path = get_records_path(records.common)
-        Disk().replace(f"{path}.new", path, b"".join(line + b"\n" for line in lines))
+        Disk().write_atomically(get_records_path(records.common), b"".join(line + b"\n" for line in lines))
         self.records = read_task_records(records.common)
 
 

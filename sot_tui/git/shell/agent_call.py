@@ -10,7 +10,7 @@ import shlex
 import sys
 from collections.abc import Mapping
 from contextlib import suppress
-lazy from tempfile import NamedTemporaryFile, TemporaryDirectory
+lazy from tempfile import TemporaryDirectory
 
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
@@ -116,7 +116,4 @@ def _classify(name: str, definition: str) -> tuple[bool, bool]:
 
 
 def _write_program(path: str, text: str) -> None:
-    with NamedTemporaryFile("wb", dir=os.path.dirname(path), delete=False) as file:
-        file.write(os.fsencode(text))
-    os.chmod(file.name, 0o700)
-    os.replace(file.name, path)
+    Disk().write_atomically(path, os.fsencode(text), 0o700)

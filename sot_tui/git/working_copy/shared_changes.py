@@ -180,8 +180,7 @@ def _keep_copy(folder: str, place: SharedPlace, value: SharedValue, top: str) ->
     """The user may have edited it during the set-up. Copies that differ only in the worktree's path share a file."""
     digest = short_hash(_to_stored(value.data.replace(os.fsencode(top), b"")))
     name = "settings" if place.setting else os.path.basename(place.path)
-    path = f"{folder}/{name}-{digest}"
-    Disk().replace(f"{path}.new", path, value.data.replace(b"\0", b"\n"))
+    Disk().write_atomically(f"{folder}/{name}-{digest}", value.data.replace(b"\0", b"\n"))
 
 
 def _describe(places: Iterable[SharedPlace]) -> str:

@@ -103,16 +103,16 @@ def list_pointing_into(values: SharedValues, top: str) -> list[SharedPlace]:
 
 def write_value(main: str, place: SharedPlace, present: SharedValue, wanted: SharedValue | None) -> None:
     """Replace the `present` value of a place. With None, delete it. Raises RefusedError or OSError."""
-    temporary = f"{place.path}.sot-tui-{os.getpid()}"
     if place.setting:
         _write_settings(main, place.path, _parse_settings(present), _parse_settings(wanted) if wanted else {})
     elif wanted is None:
         os.unlink(place.path)
     elif stat.S_ISLNK(wanted.mode):
+        temporary = f"{place.path}.sot-tui-{os.getpid()}"
         os.symlink(wanted.data, temporary)
         os.replace(temporary, place.path)
     else:
-        Disk().replace(temporary, place.path, wanted.data, stat.S_IMODE(wanted.mode))
+        Disk().write_atomically(place.path, wanted.data, stat.S_IMODE(wanted.mode))
 
 
 def _parse_settings(value: SharedValue) -> dict[str, list[str]]:

@@ -23,7 +23,7 @@ def _put(disk: Disk, path: str) -> None:
 
 def test_every_primitive_method_of_the_disk_is_a_step() -> None:
     methods = {name for name in vars(Disk) if not name.startswith("_") and callable(getattr(Disk, name))}
-    made_of_steps = {"read", "read_with_size_limit", "write_new_file", "replace", "exists"}
+    made_of_steps = {"read", "read_with_size_limit", "write_new_file", "replace", "write_atomically", "exists"}
     made_of_steps |= {"opened", "read_if_exists", "fingerprint", "append", "discard", "try_lock"}
     assert methods - made_of_steps - {"read_mount_table"} == set(DISK_OPERATIONS)
 

@@ -43,7 +43,7 @@ def save_snapshot(
     data = Path(max(transcripts, key=os.path.getmtime)).read_bytes()
     path = _snapshot_path(row_folder, definition.key, fork)
     # A running agent may be in the middle of a line.
-    disk.replace(f"{path}.tmp", path, data[: data.rfind(b"\n") + 1], mode=0o600)
+    disk.write_atomically(path, data[: data.rfind(b"\n") + 1], mode=0o600)
 
 
 def discard_snapshots(disk: Disk, row_folder: str, agent: str) -> None:
