@@ -9,7 +9,7 @@ import pytest
 
 from sot_tui.agents import conversations, reviewers as agent_reviewers
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.json_file import StateFile
+from sot_tui.base.json_file import JsonFile
 from sot_tui.engine.checks.store import CheckStore
 from sot_tui.engine.client import SaveReviewComment
 from sot_tui.engine.reviews import commands, reviewer_start, reviewers
@@ -133,7 +133,7 @@ def test_reviewer_gets_the_authors_account_only_if_it_is_of_the_same_kind(core, 
 
 
 async def test_request_that_cannot_be_stored_is_refused(service, core, folder, monkeypatch):
-    monkeypatch.setattr(StateFile, "write", raise_disk_error)
+    monkeypatch.setattr(JsonFile, "write", raise_disk_error)
     with pytest.raises(RefusedError, match="could not be saved"):
         await service.request(folder)
     assert (core.fleet.reviews, service._find_author("/away")) == ({}, None)
