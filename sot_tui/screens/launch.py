@@ -33,7 +33,7 @@ from sot_tui.setup import raw_terminal
 from sot_tui.setup.terminal_locale import is_utf8_locale
 lazy from sot_tui.fleet.moved_projects import describe_move
 lazy from sot_tui.screens.dialogs import set_up
-lazy from sot_tui.screens.upgrade.place import UserPlace
+lazy from sot_tui.screens.upgrade.position import UserPosition
 
 _SIGNALS = (signal.SIGTERM, signal.SIGHUP, signal.SIGINT)
 """Signals that close the dashboard. While it runs, Ctrl+C is an ordinary key."""
@@ -60,14 +60,14 @@ def main(*, readonly: bool = False, on: str = "") -> int:
         os.environ.pop("LINES", None)
     redirect_python_warnings_to_log()
     sys.setswitchinterval(_SWITCH_SECS)
-    place = restart.take_place_from_environment()
-    if place is not None:
+    position = restart.take_position_from_environment()
+    if position is not None:
         take_over_from_previous_build()
-    return asyncio.run(_run_dashboard(place, readonly=readonly, on=on))
+    return asyncio.run(_run_dashboard(position, readonly=readonly, on=on))
 
 
-async def _run_dashboard(place: UserPlace | None, *, readonly: bool, on: str) -> int:
-    """`place` is where the user was before a restart."""
+async def _run_dashboard(position: UserPosition | None, *, readonly: bool, on: str) -> int:
+    """`position` is where the user was before a restart."""
     home = get_current_comm_home()
     settings_file = settings.SettingsFile(os.environ)
     config = settings_file.config
@@ -78,7 +78,7 @@ async def _run_dashboard(place: UserPlace | None, *, readonly: bool, on: str) ->
 
     app = _create_app(connection, config, picked_theme)
     app.cancel_waiting = connection.cancel_waiting
-    app.ignores_input = place is not None
+    app.ignores_input = position is not None
     app.dashboard.marks = marks
     app.dashboard.marks_file = marks_file
     app.dashboard.configured_theme = config.get_str("theme")
@@ -103,7 +103,7 @@ async def _run_dashboard(place: UserPlace | None, *, readonly: bool, on: str) ->
     watch_terminal = asyncio.create_task(_exit_when_terminal_closes(app, connection))
     explain_exit = asyncio.create_task(_explain_slow_exit(app, connection))
     report_colours = asyncio.create_task(ColourReporter(app, app.dashboard.machines).run(after=app.shown))
-    follow_upgrades = asyncio.create_task(_follow_upgrades(app, connection, place, after=load_engine))
+    follow_upgrades = asyncio.create_task(_follow_upgrades(app, connection, position, after=load_engine))
     tasks = (explain_exit, report_colours, watch_terminal, reload_settings, follow_upgrades, load_engine, sync_machines)
     try:
         await app.run_async(mouse=config.get_bool("mouse"))
@@ -118,27 +118,27 @@ async def _run_dashboard(place: UserPlace | None, *, readonly: bool, on: str) ->
         finally:
             if driver := get_terminal_driver(app):
                 raw_terminal.leave_raw(driver.flags_before_raw_mode)
-    if connection.is_restarting and (place := follow_upgrades.result()) is not None:
-        _exec_new_build(connection, place)
+    if connection.is_restarting and (position := follow_upgrades.result()) is not None:
+        _exec_new_build(connection, position)
     return _report_exit(app, connection)
 
 
 async def _follow_upgrades(
-    app: SotApp, connection: EngineConnection, previous_place: UserPlace | None, *, after: asyncio.Task[None]
-) -> UserPlace | None:
-    """Finish the last restart, if there was one. Then close the app for the next, and return the user's place."""
-    if previous_place is not None:
+    app: SotApp, connection: EngineConnection, previous_position: UserPosition | None, *, after: asyncio.Task[None]
+) -> UserPosition | None:
+    """Finish the last restart, if there was one. Then close the app for the next, and return the user's position."""
+    if previous_position is not None:
         await app.shown.wait()
-        await restart.return_to_place(app, previous_place)
+        await restart.return_to_position(app, previous_position)
     await asyncio.wait([after])
-    place = await restart.close_for_new_build(app, connection.wait_for_new_build)
-    connection.is_restarting = place is not None
-    return place
+    position = await restart.close_for_new_build(app, connection.wait_for_new_build)
+    connection.is_restarting = position is not None
+    return position
 
 
-def _exec_new_build(connection: EngineConnection, place: UserPlace) -> None:
+def _exec_new_build(connection: EngineConnection, position: UserPosition) -> None:
     try:
-        connection.exec_new_build(restart.encode_place_as_environment(place))
+        connection.exec_new_build(restart.encode_position_as_environment(position))
     except OSError as error:
         raise RefusedError(
             f"the new version could not be started ({describe_error(error)}). "

@@ -139,23 +139,23 @@ def parse_dialog(screen: ScreenSnapshot) -> ParsedDialog | None:
     # A dialog without a menu has no lines here. It names its keys, or has a row of buttons.
     below = frame.lines[frame.options :]
     if below:
-        offer = (
+        parsed = (
             _parse_numbered_options(below)
             or _parse_unnumbered_options(below, screen.columns)
             or _parse_options_without_selection(below, screen.columns)
         )
     else:
-        offer = _parse_options_from_key_hints(frame.lines) or _parse_dialog_buttons(screen, texts)
-    if offer is None:
+        parsed = _parse_options_from_key_hints(frame.lines) or _parse_dialog_buttons(screen, texts)
+    if parsed is None:
         return None
     if frame.is_horizontal:
-        offer = offer.replace(method=OptionSelectionMethod.RIGHT)
+        parsed = parsed.replace(method=OptionSelectionMethod.RIGHT)
     cut = frame.partial or any(map(_TRUNCATED.search, frame.lines))
     body = _dedent_and_collapse_blank_lines(frame.lines[: frame.options])
     kind = dialog.classify_dialog(frame)
     if below and _SPACE_TICKS.search(dialog.join_last_paragraph(below)):
-        offer = offer.replace(space_ticks=True)
-    return offer.replace(
+        parsed = parsed.replace(space_ticks=True)
+    return parsed.replace(
         lines=_dedent_and_collapse_blank_lines(frame.lines),
         exact_lines=_dedent(frame.lines) if kind is dialog.DialogKind.PERMISSION else (),
         body=body,
@@ -248,8 +248,8 @@ def _parse_options_without_selection(lines: Sequence[str], columns: int) -> Pars
     """Parse a menu whose first option is marked `↑` and whose last `↓`, until one of those keys is pressed."""
     marks = {"↑": "❯", "↓": " "}
     as_if_selected = [dialog.ARROW_OPTION.sub(lambda match: f"{match[1]}{marks[match[2]]} ", line) for line in lines]
-    offer = _parse_unnumbered_options(as_if_selected, columns)
-    return offer.replace(focused=None) if offer else None
+    parsed = _parse_unnumbered_options(as_if_selected, columns)
+    return parsed.replace(focused=None) if parsed else None
 
 
 def _parse_options_from_key_hints(lines: Sequence[str]) -> ParsedDialog | None:

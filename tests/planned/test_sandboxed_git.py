@@ -50,11 +50,11 @@ class Task:
         self.start()
 
     def start(self, agent="claude"):
-        self.place = sandboxing.find_sandbox_place(replace(row_of(agent), root=str(self.root)))
+        self.site = sandboxing.find_sandbox_site(replace(row_of(agent), root=str(self.root)))
         sandbox = get_adapter(agent).load_sandbox()
-        self.arguments = sandbox.complete((), self.place, os.environ)
-        sandboxing.create_writable_folders(self.place)
-        sandbox.prepare(self.place, os.environ)
+        self.arguments = sandbox.complete((), self.site, os.environ)
+        sandboxing.create_writable_folders(self.site)
+        sandbox.prepare(self.site, os.environ)
         if agent == "claude":
             self._prelude = f". {shlex.quote(json.loads(self.arguments[-1])['env']['CLAUDE_ENV_FILE'])}"
         else:
@@ -118,7 +118,7 @@ def test_task_has_a_stash_of_its_own(task, agent):
 def test_what_a_task_leaves_in_its_stash_is_saved_when_its_worktree_is_removed(task):
     task.run("echo first >cart.py; git stash; echo second >cart.py; git stash")
     task.run("echo dropped >cart.py; git stash; git stash drop")
-    shutil.rmtree(task.place.cache)
+    shutil.rmtree(task.site.cache)
     repo = find_repository(str(task.shop))
     assert remove_worktree_and_branch(repo, repo.linked[0]) == ""
     saved = git(task.shop, "for-each-ref", "--format=%(refname)", REFLOG_REFS).split()

@@ -119,9 +119,9 @@ def test_placeholders_of_a_killed_sandbox_are_removed_and_nothing_else(worktree)
         (".env", "A", 0o444),
     ):
         write(worktree / name, text).chmod(mode)
-    place = sandboxing.find_sandbox_place(make_row("claude", worktree, ()))
-    sandboxing.create_writable_folders(place)
-    CLAUDE.prepare(place, {})
+    site = sandboxing.find_sandbox_site(make_row("claude", worktree, ()))
+    sandboxing.create_writable_folders(site)
+    CLAUDE.prepare(site, {})
     assert git(worktree, "status", "--porcelain", "-uall").split() == ["??", ".env", "??", ".keep"]
 
 

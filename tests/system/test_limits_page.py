@@ -47,7 +47,7 @@ from sot_tui.git.working_copy import teardown
 from sot_tui.hooks import hook_input
 from sot_tui.identity import ancestry
 from sot_tui.notify import claims, decision_log, engine_pushes, quiet, sender, socket_lines
-from sot_tui.notify.phone import budget, buttons, offers
+from sot_tui.notify.phone import budget, button_registry, buttons
 from sot_tui.screens.conversation import rendering
 from sot_tui.screens.mail import listings, sharing
 from sot_tui.screens.reviews import code_text
@@ -132,7 +132,7 @@ LIMITS = {
     "Any push": [sender.BODY_BYTES],
     "Pushes in a day while answers are on": [budget.DAILY_LIMIT],
     "Pushes waiting to be sent": [engine_pushes.MAX_QUEUED],
-    "Settled pushes whose buttons are remembered": [offers.MAX_OFFERS],
+    "Settled pushes whose buttons are remembered": [button_registry.MAX_PUSHES],
     "Pushes held during quiet hours": [quiet.FILE_BYTES],
     "Finished turns remembered as pushed": [claims.CAPACITY],
     "`on_…` commands": [on_change.MAX_CONCURRENT, on_change.MAX_WAITING],

@@ -79,9 +79,9 @@ def test_what_a_setup_adds_stays_until_its_worktree_is_removed(tree, capfd, inst
 def test_what_a_setup_added_goes_when_its_deleted_worktree_is_discarded(tree):
     set_up(tree, INSTALL_HOOK)
     shutil.rmtree(tree.folder)
-    assert "the git hook pre-commit" in shared_changes.describe_broken_places(tree.main, tree.path)
+    assert "the git hook pre-commit" in shared_changes.describe_broken_parts(tree.main, tree.path)
     remove(tree, discards=True)
-    assert shared_changes.describe_broken_places(tree.main, tree.path) == ""
+    assert shared_changes.describe_broken_parts(tree.main, tree.path) == ""
     tree.shop.sh("save mine 1")
 
 

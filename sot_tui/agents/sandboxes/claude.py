@@ -16,7 +16,7 @@ from glob import glob
 from sot_tui.agents import claude
 from sot_tui.agents.sandboxes.caches import build_cache_variables
 from sot_tui.agents.sandboxes.git_guard import GitGuard
-from sot_tui.agents.sandboxes.interface import AgentSandbox, SandboxPlace, run_trial
+from sot_tui.agents.sandboxes.interface import AgentSandbox, SandboxSite, run_trial
 from sot_tui.agents.sessions.session import get_nested_text, get_nested_value
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.process_backends import procfs
@@ -63,7 +63,7 @@ class ClaudeSandbox(AgentSandbox):
         "tests only need ports or sockets of their own, go ahead with two tries, since our own check allows those"
     )
 
-    def complete(self, setup: Argv, place: SandboxPlace, environ: Mapping[str, str]) -> Argv:  # noqa: ARG002
+    def complete(self, setup: Argv, site: SandboxSite, environ: Mapping[str, str]) -> Argv:  # noqa: ARG002
         others = list(setup)
         settings = {}
         if "--settings" in others:  # our hooks and status line
@@ -72,22 +72,22 @@ class ClaudeSandbox(AgentSandbox):
             del others[index : index + 2]
         settings["sandbox"] = {**settings.get("sandbox", {}), **_SANDBOX}
         # In these rules, `//` is the root of the file system. An agent that starts in a package gets the checkout.
-        root = re.sub(r"[][*?\\]", r"\\\g<0>", place.root)
+        root = re.sub(r"[][*?\\]", r"\\\g<0>", site.root)
         allowed = settings.setdefault("permissions", {}).setdefault("allow", [])
         allowed += (f"{tool}(/{root}/**)" for tool in ("Read", "Edit"))
         settings["permissions"].setdefault("deny", []).extend(_PLAN_TOOLS)
-        if place.cache:
-            settings["sandbox"]["filesystem"] = _build_file_rules(place)
-            settings.setdefault("env", {})[_SCRIPT_VARIABLE] = f"{place.cache}.sh"
+        if site.cache:
+            settings["sandbox"]["filesystem"] = _build_file_rules(site)
+            settings.setdefault("env", {})[_SCRIPT_VARIABLE] = f"{site.cache}.sh"
         return (*others, "--settings", json.dumps(settings))
 
-    def prepare(self, place: SandboxPlace, environ: Mapping[str, str]) -> None:
-        if place.git_folders:  # in the user's own checkout, what looks like a placeholder may be the user's
-            _remove_placeholders(place)
-            _create_late_git_paths(place)
-            GitGuard(place).write_files(environ)
-        if place.cache:
-            _write_variables_script(place, place.cache, environ.get(_SCRIPT_VARIABLE))
+    def prepare(self, site: SandboxSite, environ: Mapping[str, str]) -> None:
+        if site.git_folders:  # in the user's own checkout, what looks like a placeholder may be the user's
+            _remove_placeholders(site)
+            _create_late_git_paths(site)
+            GitGuard(site).write_files(environ)
+        if site.cache:
+            _write_variables_script(site, site.cache, environ.get(_SCRIPT_VARIABLE))
 
     def try_out(self, program: str, environ: Mapping[str, str], project: str) -> None:  # noqa: ARG002
         # A version without this command would take its name for a prompt.
@@ -106,40 +106,40 @@ class ClaudeSandbox(AgentSandbox):
             _try_bubblewrap(environ)
 
 
-def _build_file_rules(place: SandboxPlace) -> dict[str, object]:
-    if not place.git_folders:
-        return {"allowWrite": [place.cache]}
+def _build_file_rules(site: SandboxSite) -> dict[str, object]:
+    if not site.git_folders:
+        return {"allowWrite": [site.cache]}
     # At the top of a worktree, Claude Code opens the whole git folder. In a subfolder it opens none of it.
-    own = place.git_folders[0]
-    closed = [f"{place.root}/.git", f"{own}/commondir", f"{own}/gitdir", f"{own}/config.worktree"]
-    shared = (f"{place.common_git_folder}/{name}" for name in _SHARED_GIT_PATHS)
+    own = site.git_folders[0]
+    closed = [f"{site.root}/.git", f"{own}/commondir", f"{own}/gitdir", f"{own}/config.worktree"]
+    shared = (f"{site.common_git_folder}/{name}" for name in _SHARED_GIT_PATHS)
     closed += filter(os.path.exists, shared)
-    closed += _list_late_git_paths(place)
-    return {"allowWrite": [place.cache, *place.git_folders], "denyWrite": closed}
+    closed += _list_late_git_paths(site)
+    return {"allowWrite": [site.cache, *site.git_folders], "denyWrite": closed}
 
 
-def _list_late_git_paths(place: SandboxPlace) -> list[str]:
+def _list_late_git_paths(site: SandboxSite) -> list[str]:
     """Return the shared paths that must be created before they can be closed. Those of folders end with a slash."""
-    common = place.common_git_folder
-    if f"{common}/reftable" in place.git_folders:
+    common = site.common_git_folder
+    if f"{common}/reftable" in site.git_folders:
         return [f"{common}/sot-tui/"]
     return [f"{common}/{name}" for name in ("sot-tui/", "refs/sot-tui/", "packed-refs")]
 
 
-def _create_late_git_paths(place: SandboxPlace) -> None:
-    for path in _list_late_git_paths(place):
+def _create_late_git_paths(site: SandboxSite) -> None:
+    for path in _list_late_git_paths(site):
         if path.endswith("/"):
             os.makedirs(path, exist_ok=True)
         elif not os.path.exists(path):
             open(path, "ab").close()
 
 
-def _remove_placeholders(place: SandboxPlace) -> None:
+def _remove_placeholders(site: SandboxSite) -> None:
     """Remove the placeholders that a killed sandbox has left, which would otherwise land with the work.
 
     They are empty and read-only, and git checks out no such file.
     """
-    for folder in {place.root, place.cwd}:
+    for folder in {site.root, site.cwd}:
         for name in (*glob(".*", root_dir=folder), *glob(".claude/*", root_dir=folder)):
             path = f"{folder}/{name}"
             status = os.lstat(path)
@@ -148,11 +148,11 @@ def _remove_placeholders(place: SandboxPlace) -> None:
                 os.unlink(path)
 
 
-def _write_variables_script(place: SandboxPlace, cache: str, users_script: str | None) -> None:
+def _write_variables_script(site: SandboxSite, cache: str, users_script: str | None) -> None:
     lines = [f". {shlex.quote(users_script)}"] if users_script else []
     lines += (f"export {name}={shlex.quote(value)}" for name, value in build_cache_variables(cache).items())
-    if place.git_folders:
-        guard = GitGuard(place)
+    if site.git_folders:
+        guard = GitGuard(site)
         lines += (
             f"export GIT_EXEC_PATH={shlex.quote(guard.programs)}",
             'export PATH="$GIT_EXEC_PATH:$PATH"',

@@ -13,7 +13,7 @@ from sot_tui.agents import codex
 from sot_tui.agents.adapters import permissions
 from sot_tui.agents.sandboxes.caches import build_cache_variables
 from sot_tui.agents.sandboxes.git_guard import GitGuard
-from sot_tui.agents.sandboxes.interface import AgentSandbox, SandboxPlace, run_trial
+from sot_tui.agents.sandboxes.interface import AgentSandbox, SandboxSite, run_trial
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
 lazy from sot_tui.agents.definition import Argv
@@ -42,21 +42,21 @@ class CodexSandbox(AgentSandbox):
         "their own, go ahead with two tries, since our own check allows those"
     )
 
-    def complete(self, setup: Argv, place: SandboxPlace, environ: Mapping[str, str]) -> Argv:
-        folders = [place.root, *place.git_folders]
-        if place.cache:
-            folders.append(place.cache)
-            variables = build_cache_variables(place.cache) | _build_git_variables(place, environ)
+    def complete(self, setup: Argv, site: SandboxSite, environ: Mapping[str, str]) -> Argv:
+        folders = [site.root, *site.git_folders]
+        if site.cache:
+            folders.append(site.cache)
+            variables = build_cache_variables(site.cache) | _build_git_variables(site, environ)
             for name, value in variables.items():
                 setup += ("-c", f"shell_environment_policy.set.{name}={json.dumps(value, ensure_ascii=False)}")
         writable = json.dumps(folders, ensure_ascii=False)
-        exclusions = _NO_TEMPORARY_FOLDERS if _is_anything_in_temporary_folder(place, environ) else ()
+        exclusions = _NO_TEMPORARY_FOLDERS if _is_anything_in_temporary_folder(site, environ) else ()
         # A resumed conversation gets no mode among its own arguments, but its server needs this one.
         return (*setup, *_WORKSPACE_WRITE, *exclusions, "-c", f"{_SECTION}.writable_roots={writable}")
 
-    def prepare(self, place: SandboxPlace, environ: Mapping[str, str]) -> None:
-        if place.git_folders:
-            GitGuard(place).write_files(environ)
+    def prepare(self, site: SandboxSite, environ: Mapping[str, str]) -> None:
+        if site.git_folders:
+            GitGuard(site).write_files(environ)
 
     def try_out(self, program: str, environ: Mapping[str, str], project: str) -> None:
         profile = permissions.read_codex_permission_profile(environ, project)
@@ -74,10 +74,10 @@ class CodexSandbox(AgentSandbox):
                 raise RefusedError("a command could write where it was forbidden")
 
 
-def _build_git_variables(place: SandboxPlace, environ: Mapping[str, str]) -> dict[str, str]:
-    if not place.git_folders:
+def _build_git_variables(site: SandboxSite, environ: Mapping[str, str]) -> dict[str, str]:
+    if not site.git_folders:
         return {}
-    guard = GitGuard(place)
+    guard = GitGuard(site)
     return {
         "PATH": f"{guard.programs}:{environ['PATH']}",
         "GIT_EXEC_PATH": guard.programs,
@@ -85,9 +85,9 @@ def _build_git_variables(place: SandboxPlace, environ: Mapping[str, str]) -> dic
     }
 
 
-def _is_anything_in_temporary_folder(place: SandboxPlace, environ: Mapping[str, str]) -> bool:
+def _is_anything_in_temporary_folder(site: SandboxSite, environ: Mapping[str, str]) -> bool:
     """Return whether write access to the temporary folders would expose the home folder, git's files or our state."""
     ours = (paths.tui_state_folder(environ), environ.get("SOT_COMM_HOME", ""))
-    folders = filter(None, (*place.git_folders, paths.home_folder(environ), *ours))
+    folders = filter(None, (*site.git_folders, paths.home_folder(environ), *ours))
     temporary = tuple(f"{os.path.realpath(folder)}/" for folder in ("/tmp", environ.get("TMPDIR") or "/tmp"))  # noqa: S108
     return any(os.path.realpath(folder).startswith(temporary) for folder in folders)

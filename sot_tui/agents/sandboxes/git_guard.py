@@ -14,7 +14,7 @@ lazy import shutil
 
 from sot_tui.agents.talk import trusted_program
 from sot_tui.base import runner
-lazy from sot_tui.agents.sandboxes.interface import SandboxPlace
+lazy from sot_tui.agents.sandboxes.interface import SandboxSite
 
 _HOOKS = (
     "applypatch-msg", "pre-applypatch", "post-applypatch", "pre-commit", "pre-merge-commit", "prepare-commit-msg",
@@ -48,11 +48,11 @@ _MAX_DOT_GIT_BYTES = 8192
 
 
 class GitGuard:
-    """The files and variables that guard the repository of a place which has `git_folders`."""
+    """The files and variables that guard the repository of a site which has `git_folders`."""
 
-    def __init__(self, place: SandboxPlace) -> None:
-        self._place = place
-        self._folder = f"{place.cache}-git"
+    def __init__(self, site: SandboxSite) -> None:
+        self._site = site
+        self._folder = f"{site.cache}-git"
         self._hooks = f"{self._folder}/hooks"
         self.programs = f"{self._folder}/bin"
         """Has the launcher. It must be first on PATH and be GIT_EXEC_PATH, which git puts first on a hook's PATH."""
@@ -65,7 +65,7 @@ class GitGuard:
             shutil.rmtree(self._folder)
         os.makedirs(self.programs)
         os.mkdir(self._hooks)
-        exec_path = _find_exec_path(environ, self._place.root)
+        exec_path = _find_exec_path(environ, self._site.root)
         for name in set(os.listdir(exec_path)) - {"git"}:
             os.symlink(f"{exec_path}/{name}", f"{self.programs}/{name}")
         self._write_script("git_launcher.sh", f"{self.programs}/git", exec_path)
@@ -75,15 +75,15 @@ class GitGuard:
         self._write_settings()
 
     def _write_script(self, source: str, path: str, exec_path: str) -> None:
-        place = self._place
+        site = self._site
         variables = {
             "git": f"{exec_path}/git",  # the one on PATH may be a wrapper, which would find the launcher again
-            "root": place.root,
-            "common": place.common_git_folder,
-            "own": place.git_folders[0],
-            "branch": f"refs/heads/{place.branch}",
+            "root": site.root,
+            "common": site.common_git_folder,
+            "own": site.git_folders[0],
+            "branch": f"refs/heads/{site.branch}",
             "hooks": self._hooks,
-            "stash": f"{place.cache}/stash",
+            "stash": f"{site.cache}/stash",
         }
         assignments = "".join(f"{name}={shlex.quote(value)}\n" for name, value in variables.items())
         with open(f"{os.path.dirname(__file__)}/{source}", encoding="utf-8") as file:
@@ -94,7 +94,7 @@ class GitGuard:
         use_launcher = f"a sandboxed task can run this only in its own worktree, and only with {self.programs}/git"
         settings = _SETTINGS.format(hooks=_quote(self._hooks), use_launcher=_quote(use_launcher))
         _write_text(f"{self._folder}/settings", settings)
-        common = re.sub(r"[][*?\\]", r"\\\g<0>", self._place.common_git_folder)
+        common = re.sub(r"[][*?\\]", r"\\\g<0>", self._site.common_git_folder)
         conditions = (f"gitdir:{common}", f"gitdir:{common}/worktrees/*")
         includes = "".join(f"[includeIf {_quote(condition)}]\npath = settings\n" for condition in conditions)
         _write_text(f"{self._folder}/includes", includes)

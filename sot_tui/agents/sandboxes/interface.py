@@ -20,7 +20,7 @@ SANDBOX_VARIABLE = "SOT_TUI_SANDBOX"
 _TRIAL_SECS = 30.0
 
 
-class SandboxPlace(Record):
+class SandboxSite(Record):
     """Where an agent is about to start."""
 
     root: str
@@ -38,7 +38,7 @@ class SandboxPlace(Record):
 
     @property
     def common_git_folder(self) -> str:
-        """The git folder that all worktrees share. Only a place with `git_folders` has one."""
+        """The git folder that all worktrees share. Only a site with `git_folders` has one."""
         return os.path.dirname(os.path.dirname(self.git_folders[0]))
 
 
@@ -84,15 +84,15 @@ class AgentSandbox:
                 return (*argv[:start], *argv[start + count :])
         return tuple(argv)
 
-    def complete(self, setup: Argv, place: SandboxPlace, environ: Mapping[str, str]) -> Argv:
-        """Return `setup`, extended with the sandbox settings that depend on `place`, such as its writable folders.
+    def complete(self, setup: Argv, site: SandboxSite, environ: Mapping[str, str]) -> Argv:
+        """Return `setup`, extended with the sandbox settings that depend on `site`, such as its writable folders.
 
         `setup` are the arguments that sot-tui appends at each start.
         """
         raise NotImplementedError
 
-    def prepare(self, place: SandboxPlace, environ: Mapping[str, str]) -> None:
-        """Prepare the file system before the agent starts in `place`. Raises OSError."""
+    def prepare(self, site: SandboxSite, environ: Mapping[str, str]) -> None:
+        """Prepare the file system before the agent starts in `site`. Raises OSError."""
 
     def try_out(self, program: str, environ: Mapping[str, str], project: str) -> None:
         """Raise RefusedError with the cause unless the sandbox works on this machine. No model is asked."""

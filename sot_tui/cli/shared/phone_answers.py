@@ -16,7 +16,7 @@ from sot_tui.notify import decision_log, engine_pushes, settings
 from sot_tui.notify.decide import INFO, PushNotification
 from sot_tui.notify.phone import switch
 lazy from sot_tui.notify import sender
-lazy from sot_tui.notify.phone import buttons, listener, offers
+lazy from sot_tui.notify.phone import button_registry, buttons, listener
 
 SHARE_LOGIN = "--share-login"
 SECURITY_WARNING = """\
@@ -70,10 +70,10 @@ def _enable_phone_answers(home: CommHome, target: settings.PushTarget | None, *,
         )
     host = settings.short_host_name(home)
     base = settings.notify_state_dir(os.environ)
-    code = offers.generate_secret_button_code()
+    code = button_registry.generate_secret_button_code()
     setting = switch.PhoneAnswerSettings(
         switch.hash_secret(target.url),
-        switch.ANSWER_TOPIC_PREFIX + offers.generate_secret_button_code(),
+        switch.ANSWER_TOPIC_PREFIX + button_registry.generate_secret_button_code(),
         switch.hash_secret(code),
         share_login,
     )
@@ -101,7 +101,7 @@ def _enable_phone_answers(home: CommHome, target: settings.PushTarget | None, *,
             )
         raise RefusedError(f"a button could not post its answer ({sent.failure_description}); {advice}")
     login_warning = _LOGIN_WARNING if share_login else ""
-    warning = SECURITY_WARNING.format(minutes=offers.BUTTON_TTL_SECS // 60, login=login_warning)
+    warning = SECURITY_WARNING.format(minutes=button_registry.BUTTON_TTL_SECS // 60, login=login_warning)
     notice = PushNotification(f"Answers from away · {host}", warning, INFO)
     button = buttons.PushTitleAndReplyTopic(notice.title, button_target).build_ntfy_actions_header([("Try it", code)])
     sent = sender.PushSender.with_shared_rate_limit(home, base, target, host).send(notice, button)

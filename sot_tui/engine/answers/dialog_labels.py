@@ -38,12 +38,12 @@ class DialogLabelReader:
             screen = await self._capture_screen(session)
             if screen is None:
                 break
-            offer = choices.parse_dialog(screen)
-            if offer and dialog_contains_text(offer.body, subject):
-                if not offer.numbered:
+            parsed = choices.parse_dialog(screen)
+            if parsed and dialog_contains_text(parsed.body, subject):
+                if not parsed.numbered:
                     break
-                if get_adapter(session.agent).is_dialog_complete(offer.labels):
-                    return offer.labels
+                if get_adapter(session.agent).is_dialog_complete(parsed.labels):
+                    return parsed.labels
             await asyncio.sleep(PAUSE_SECS)
         return ()
 

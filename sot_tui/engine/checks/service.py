@@ -54,7 +54,7 @@ _START_SECS = 600.0
 """How long a request is kept for a new agent, although an outside or ended agent in its folder has taken it."""
 
 
-class _Place(Record):
+class _WorkFolder(Record):
     """The facts about a work folder that decide whether its agents are checked."""
 
     real_path: str
@@ -64,12 +64,12 @@ class _Place(Record):
     """Whether the project has chosen to check every turn."""
 
 
-def _read_places(folders: Iterable[str]) -> dict[str, _Place]:
-    places = {}
+def _read_work_folders(folders: Iterable[str]) -> dict[str, _WorkFolder]:
+    by_path = {}
     for folder in folders:
         common = find_repository_without_git(folder)
-        places[folder] = _Place(os.path.realpath(folder), common, bool(common) and approval.checks_turns(common))
-    return places
+        by_path[folder] = _WorkFolder(os.path.realpath(folder), common, bool(common) and approval.checks_turns(common))
+    return by_path
 
 
 def _as_unconfirmed(stored: WorkCheck) -> WorkCheck:
@@ -93,7 +93,7 @@ class CheckService:
         self._tries = tries.TrySender(core)
         self._lapses = LapseDetector()
         self._merged = core.get(MergedTaskTracker)
-        self._places: dict[str, _Place] = {}
+        self._folders: dict[str, _WorkFolder] = {}
         """A cache, by work folder. An entry is read again after each turn in that folder."""
         self._missing_since: dict[str, float] = {}
         self._taken: set[str] = set()
@@ -147,19 +147,19 @@ class CheckService:
             self._being_stopped.discard(agent_id)
 
     def note_project_change(self) -> None:
-        self._places = {}
+        self._folders = {}
         self._store.changed.set()
 
     async def check_now(self, agent: AgentView, *, find_untested: bool = False) -> None:
         """Check an agent's work now, even if the same files have passed, and after its later turns."""
         await self._store.load()
-        place = (await self._core.pool.run(partial(_read_places, [agent.work_folder])))[agent.work_folder]
-        if not place.repository:
+        work_folder = (await self._core.pool.run(partial(_read_work_folders, [agent.work_folder])))[agent.work_folder]
+        if not work_folder.repository:
             raise RefusedError("Its folder is not in a git repository")
         async with self._round:
             agent = get_roster(self._core.fleet).refresh(agent)
             now = self._clock.now()
-            record = self._get_record(agent, place).replace(is_requested=True, reruns=0)
+            record = self._get_record(agent, work_folder).replace(is_requested=True, reruns=0)
             record = record.replace(finds_untested=record.finds_untested or find_untested)
             if record.check.will_retry:
                 raise RefusedError("Another try is on its way to the agent")
@@ -217,9 +217,14 @@ class CheckService:
                 event = await events.get()
                 agent = event.agent
                 if event.kind is Turn.ENDED:
-                    self._places.pop(agent.work_folder, None)
-                place = self._places.get(agent.work_folder)
-                if place is None or place.checks_turns or agent.id in self._store.records or self._store.requests:
+                    self._folders.pop(agent.work_folder, None)
+                work_folder = self._folders.get(agent.work_folder)
+                if (
+                    work_folder is None
+                    or work_folder.checks_turns
+                    or agent.id in self._store.records
+                    or self._store.requests
+                ):
                     self._store.changed.set()
 
     def _list_agents(self) -> list[AgentView]:
@@ -228,9 +233,9 @@ class CheckService:
     async def _run_round(self) -> None:
         """Bring all records up to date with the agents, start the checks that are due, and send the next tries."""
         records = self._store.records
-        if unknown := {agent.work_folder for agent in self._list_agents()} - self._places.keys():
-            places = self._places  # it is replaced if a project changes meanwhile
-            places.update(await self._core.pool.run(partial(_read_places, unknown)))
+        if unknown := {agent.work_folder for agent in self._list_agents()} - self._folders.keys():
+            by_path = self._folders  # it is replaced if a project changes meanwhile
+            by_path.update(await self._core.pool.run(partial(_read_work_folders, unknown)))
         await self._replace_lapsed_results()
         await self._read_logs_of_ended_turns()
         agents = self._list_agents()
@@ -239,9 +244,9 @@ class CheckService:
         for checked in checked_agents.values():
             self._take_over_records_of_folder(checked)
         for agent in agents:
-            place = self._places.get(agent.work_folder)
+            work_folder = self._folders.get(agent.work_folder)
             stands_for_folder = checked_agents.get(agent.work_folder, agent) is agent
-            if place and stands_for_folder and self._update_record(agent, place):
+            if work_folder and stands_for_folder and self._update_record(agent, work_folder):
                 self._keep_check_current(agent)
         self._jobs.advance_search(agents)
         # Requests are deleted only now, so that every agent in a folder has had the chance to take one over.
@@ -280,14 +285,14 @@ class CheckService:
     def _take_over_records_of_folder(self, agent: AgentView) -> None:
         """Leave a shared folder with one record, which is this agent's. What the user asked for carries over."""
         records = self._store.records
-        place = self._places.get(agent.work_folder)
-        if place is None:
+        work_folder = self._folders.get(agent.work_folder)
+        if work_folder is None:
             return
         for other in list(records.values()):
             if other.folder == agent.work_folder and other.agent != agent.id:
                 self._jobs.cancel(other.agent)
                 del records[other.agent]
-                own = self._get_record(agent, place)
+                own = self._get_record(agent, work_folder)
                 records[agent.id] = own.replace(
                     is_requested=own.is_requested or other.is_requested,
                     finds_untested=own.finds_untested or other.finds_untested,
@@ -323,26 +328,26 @@ class CheckService:
         for request in list(store.requests.values()):
             if self._clock.now() - request.at > REQUEST_SECS:
                 del store.requests[request.folder]
-        for folder in self._places.keys() - {agent.work_folder for agent in agents}:
-            del self._places[folder]
+        for folder in self._folders.keys() - {agent.work_folder for agent in agents}:
+            del self._folders[folder]
 
-    def _get_record(self, agent: AgentView, place: _Place) -> CheckRecord:
+    def _get_record(self, agent: AgentView, work_folder: _WorkFolder) -> CheckRecord:
         """Return an agent's record, or a new one. If the agent has moved to another folder, its result is dropped."""
-        new = CheckRecord(agent.id, agent.work_folder, WorkCheck(repository=place.repository))
+        new = CheckRecord(agent.id, agent.work_folder, WorkCheck(repository=work_folder.repository))
         record = self._store.records.get(agent.id, new)
         if record.folder == new.folder:
             return record
         self._jobs.cancel(agent.id)
-        check = record.restart(CheckState.AFTER_TURN).check.replace(repository=place.repository)
+        check = record.restart(CheckState.AFTER_TURN).check.replace(repository=work_folder.repository)
         return record.replace(folder=new.folder, check=check, details=new.details)
 
-    def _update_record(self, agent: AgentView, place: _Place) -> bool:
+    def _update_record(self, agent: AgentView, work_folder: _WorkFolder) -> bool:
         """Create or delete an agent's record, and let it take over a request. Return whether it has a record."""
         store = self._store
-        request = store.requests.get(place.real_path)
-        if not (request or place.checks_turns or agent.id in store.records):
+        request = store.requests.get(work_folder.real_path)
+        if not (request or work_folder.checks_turns or agent.id in store.records):
             return False
-        record = self._get_record(agent, place)
+        record = self._get_record(agent, work_folder)
         state = agent.status(self._clock.now()).state
         if request and state is not State.SHELL and request.is_for(agent):
             if (agent.row and not agent.end_reason) or self._clock.now() - request.at > _START_SECS:
@@ -352,7 +357,7 @@ class CheckService:
                 check = record.check.replace(max_tries=request.tries, attempt=1, has_tries_left=request.tries > 1)
                 record = record.replace(check=check, tried=())
         is_active = agent.id in store.records or can_begin_checks(agent, self._clock.now())
-        if record.is_requested or (place.checks_turns and is_active):
+        if record.is_requested or (work_folder.checks_turns and is_active):
             store.records[agent.id] = record
             return True
         self._jobs.cancel(agent.id)

@@ -24,9 +24,9 @@ from sot_tui.engine.checks.base_trial import BaseTrials
 from sot_tui.engine.client import EventTopic, ReadEventLog
 from sot_tui.engine.control_socket import listener
 from sot_tui.engine.daemon import build_switch, installed_build
-from sot_tui.engine.daemon.hand_over import is_daemon_needed_after_exit
 from sot_tui.engine.daemon.hosting import EngineWriteLock
 from sot_tui.engine.daemon.restart import EXIT_TIMEOUT_SECS
+from sot_tui.engine.daemon.takeover import is_daemon_needed_after_exit
 from sot_tui.engine.executors import SingleThreadExecutor
 from sot_tui.engine.service import Engine
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_any_event, wait_for_event, wait_for_next_poll

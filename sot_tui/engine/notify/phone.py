@@ -28,9 +28,9 @@ from sot_tui.fleet.values.requests import KEYS, MAIL
 from sot_tui.notify import engine_pushes, unhooked_needs
 from sot_tui.notify.decide import BLOCKED, INFO, WARNING, PushNotification
 from sot_tui.notify.phone import buttons, risk, switch
+from sot_tui.notify.phone.button_registry import CHANGED, PushedButtonRegistry, PushWithButtonsRecord, StoredButtons
 from sot_tui.notify.phone.buttons import PushTitleAndReplyTopic
 from sot_tui.notify.phone.listener import PhoneTapListener
-from sot_tui.notify.phone.offers import CHANGED, PushedButtonRegistry, PushWithButtonsRecord, StoredButtons
 from sot_tui.notify.phone.project_paths import ProjectPathChecker
 lazy from sot_tui.engine.notify.pushing import PushService
 
@@ -57,7 +57,7 @@ class PhoneButtonService:
         self._pusher = pusher
         self._setup = setup
         self._target = pusher.sender.target
-        self._offers = PushedButtonRegistry(StoredButtons())
+        self._buttons = PushedButtonRegistry(StoredButtons())
         self._file = JsonFile(core.home.disk, f"{paths.tui_state_folder(core.environ)}/buttons.json")
         self._changed = asyncio.Event()
         self._tapped = asyncio.Event()
@@ -75,12 +75,12 @@ class PhoneButtonService:
         with suppress(FileNotFoundError, DamagedFileError):
             saved = await self._core.run_in_thread("storage", partial(self._file.read, stored_as(StoredButtons)))
             # Buttons from before the phone answers were last set up are dropped.
-            self._offers = PushedButtonRegistry(saved if saved.switch == self._setup.trial else StoredButtons())
-        untapped = {offer.need for offer in self._offers.all if not offer.used}
-        self._missed = untapped | self._offers.get_requests_awaiting_confirmation()
+            self._buttons = PushedButtonRegistry(saved if saved.switch == self._setup.trial else StoredButtons())
+        untapped = {push.need for push in self._buttons.all if not push.used}
+        self._missed = untapped | self._buttons.get_requests_awaiting_confirmation()
         # The first record stands for the test push, whose button belongs to no request.
-        if not self._offers.all:
-            self._offers.all.append(
+        if not self._buttons.all:
+            self._buttons.all.append(
                 PushWithButtonsRecord("", f"sot-tui · {self._pusher.host}", 0.0, {self._setup.trial: 0})
             )
         await self._save_offered_buttons()
@@ -104,7 +104,7 @@ class PhoneButtonService:
             await cancel_and_wait(*tasks)
 
     async def _save_offered_buttons(self) -> None:
-        fields = encode_value(self._offers.to_stored(self._setup.trial))
+        fields = encode_value(self._buttons.to_stored(self._setup.trial))
         await self._core.run_in_thread("storage", partial(self._file.write, fields, stored_as(StoredButtons)))
 
     # Pending requests
@@ -149,14 +149,14 @@ class PhoneButtonService:
                 SETTLE_SECS if self._core.fleet.is_away and not self._missed else unhooked_needs.DIALOG_DELAY_SECS
             )
             waiting = self._collect_pending_requests()
-            pushed = self._offers.get_already_pushed_request_keys()
-            tries = Counter(offer.need for offer in self._offers.all)
-            tapped = {offer.need for offer in self._offers.all if offer.used}
+            pushed = self._buttons.get_already_pushed_request_keys()
+            tries = Counter(push.need for push in self._buttons.all)
+            tapped = {push.need for push in self._buttons.all if push.used}
             due = {
                 key: self._seconds_until_push(need, key in tapped) for key, need in waiting.items() if key not in pushed
             }
             # The user has just asked for a confirming push, so neither quiet hours nor a snooze hold it back.
-            confirming = next((key for key in self._offers.get_requests_awaiting_confirmation() if key in due), "")
+            confirming = next((key for key in self._buttons.get_requests_awaiting_confirmation() if key in due), "")
             # The least tried goes first, so that a push which the server refuses holds up no other.
             first = min((key for key, seconds in due.items() if seconds == 0), key=tries.__getitem__, default="")
             if first:
@@ -164,7 +164,7 @@ class PhoneButtonService:
                 if is_quiet:
                     first = ""
             first = confirming or first
-            has_work = bool(first or self._offers.notes)
+            has_work = bool(first or self._buttons.notes)
             budget = self._pusher.budget
             may_try = self._home.clock.monotonic() >= self._retry_at
             if (
@@ -172,8 +172,8 @@ class PhoneButtonService:
                 and may_try
                 and await self._core.run_in_thread("storage", partial(budget.try_use_push_allowance, need=True))
             ):
-                self._offers.forget_oldest_pushes(waiting)
-                if self._offers.notes:
+                self._buttons.forget_oldest_pushes(waiting)
+                if self._buttons.notes:
                     await self._push_result_of_button_tap()
                 else:
                     await self._push_request_to_phone(first, waiting[first])
@@ -182,7 +182,7 @@ class PhoneButtonService:
             mark_healthy()
             # A request that has not been read yet may have been pushed already.
             is_incomplete = self._requests.is_incomplete
-            outdated = self._offers.list_pushes_to_remove_from_phone(
+            outdated = self._buttons.list_pushes_to_remove_from_phone(
                 self._collect_pending_requests().keys() | self._missed
             )
             if outdated and not (has_work or is_incomplete) and self._home.clock.monotonic() >= self._remove_at:
@@ -194,12 +194,12 @@ class PhoneButtonService:
                 timeout = 0.5
             await wait_for_event(self._changed, timeout)
 
-    async def _remove_phone_notification(self, offer: PushWithButtonsRecord) -> None:
-        if offer.stands:
-            offer.stands = False  # if its request comes back, it is pushed again
+    async def _remove_phone_notification(self, push: PushWithButtonsRecord) -> None:
+        if push.stands:
+            push.stands = False  # if its request comes back, it is pushed again
             await self._save_offered_buttons()
-        if await self._pusher.remove_notification(offer.sequence):
-            offer.sequence = ""
+        if await self._pusher.remove_notification(push.sequence):
+            push.sequence = ""
             await self._save_offered_buttons()
         else:
             self._remove_at = self._home.clock.monotonic() + REMOVE_RETRY_SECS
@@ -226,24 +226,24 @@ class PhoneButtonService:
             label = label.replace(name=f"{label.name} ({request.asker})")
         name = label.as_sender if request.channel == MAIL else label.name_and_title
         title = f"{sanitize_line(name, 64)} · {self._pusher.host}"
-        tag = self._offers.choose_push_reference_number(key, self._collect_pending_requests().keys() | self._missed)
-        confirming = key in self._offers.get_requests_awaiting_confirmation()
+        tag = self._buttons.choose_push_reference_number(key, self._collect_pending_requests().keys() | self._missed)
+        confirming = key in self._buttons.get_requests_awaiting_confirmation()
         envelope = self._build_push_title_and_reply_topic(title, tag)
         body, labels = await self._core.run_in_thread(
             "storage", partial(self._build_push_content, need, envelope, confirming=confirming)
         )
-        offer, codes = self._offers.register_push_and_button_codes(key, title, labels, self._home.clock.now())
-        offer.tag = tag
-        offer.confirms = confirming
+        push, codes = self._buttons.register_push_and_button_codes(key, title, labels, self._home.clock.now())
+        push.tag = tag
+        push.confirms = confirming
         await self._save_offered_buttons()
         notice = PushNotification(envelope.numbered_title, body, BLOCKED)
         actions = envelope.build_ntfy_actions_header(zip(labels.values(), codes, strict=True))
         await self._send_push(
-            engine_pushes.ASKED, notice, partial(self._offers.mark_delivered, offer), actions, offer.sequence
+            engine_pushes.ASKED, notice, partial(self._buttons.mark_delivered, push), actions, push.sequence
         )
 
     async def _push_result_of_button_tap(self) -> None:
-        notes = self._offers.notes
+        notes = self._buttons.notes
         notice = PushNotification(*notes[0], INFO if TEST_TAP_MESSAGE in notes[0] else WARNING)
         await self._send_push(engine_pushes.TAPPED, notice, lambda: notes.pop(0))
 
@@ -273,7 +273,7 @@ class PhoneButtonService:
         self._core.apply_event(LogOnlyEvent(EventTopic.PUSH, message, not error))
 
     def _queue_button_tap(self, message_id: str, code: str) -> None:
-        if self._offers.find_push_for_button_tap(message_id, code):
+        if self._buttons.find_push_for_button_tap(message_id, code):
             self._taps[message_id] = code
             self._tapped.set()
 
@@ -284,16 +284,16 @@ class PhoneButtonService:
             self._collect_pending_requests()
             missed = self._missed  # fixed for the whole round, so that taps stay in order
             for message_id, code in list(self._taps.items()):
-                offer = self._offers.find_push_for_button_tap(message_id, code)
+                push = self._buttons.find_push_for_button_tap(message_id, code)
                 # A tap for a request that may still reappear after a restart is kept for a later round.
-                if offer is None or offer.need not in missed:
+                if push is None or push.need not in missed:
                     del self._taps[message_id]
-                    if offer:
+                    if push:
                         await _await_with_grace_period_on_cancel(
-                            self._handle_button_tap(offer, message_id, offer.answers[switch.hash_secret(code)])
+                            self._handle_button_tap(push, message_id, push.answers[switch.hash_secret(code)])
                         )
 
-    async def _handle_button_tap(self, offer: PushWithButtonsRecord, message_id: str, number: int) -> None:
+    async def _handle_button_tap(self, push: PushWithButtonsRecord, message_id: str, number: int) -> None:
         """Answer with option `number`, if the tap is valid and its request is still what the push showed.
 
         A push without a request is the test push.
@@ -303,31 +303,29 @@ class PhoneButtonService:
         if await core.run_in_thread("storage", read_settings) != self._setup:
             return  # phone answers were turned off or set up anew since the push
         waiting = self._collect_pending_requests()
-        if not offer.need:
-            offer.taps += (message_id,)
-            self._offers.mark_button_tap_handled(offer, TEST_TAP_MESSAGE)
-        elif reason := self._offers.accept_button_tap(offer, message_id, waiting, self._home.clock.now()):
-            core.apply_event(LogOnlyEvent(EventTopic.ANSWER, f"{LOG_PREFIX}: {offer.title}: {reason}", succeeded=False))
-        elif not await self._is_button_still_valid(waiting[offer.need], offer, number):
-            self._offers.mark_button_tap_handled(offer, CHANGED)
-            core.apply_event(
-                LogOnlyEvent(EventTopic.ANSWER, f"{LOG_PREFIX}: {offer.title}: {CHANGED}", succeeded=False)
-            )
+        if not push.need:
+            push.taps += (message_id,)
+            self._buttons.mark_button_tap_handled(push, TEST_TAP_MESSAGE)
+        elif reason := self._buttons.accept_button_tap(push, message_id, waiting, self._home.clock.now()):
+            core.apply_event(LogOnlyEvent(EventTopic.ANSWER, f"{LOG_PREFIX}: {push.title}: {reason}", succeeded=False))
+        elif not await self._is_button_still_valid(waiting[push.need], push, number):
+            self._buttons.mark_button_tap_handled(push, CHANGED)
+            core.apply_event(LogOnlyEvent(EventTopic.ANSWER, f"{LOG_PREFIX}: {push.title}: {CHANGED}", succeeded=False))
         elif number < 0:  # this button only asks for a second, confirming push
-            offer.awaits_confirmation = True
-            self._offers.mark_button_tap_handled(offer, "")
+            push.awaits_confirmation = True
+            self._buttons.mark_button_tap_handled(push, "")
         else:
             # The tap is saved as used before it is acted on, so that a restart cannot repeat it.
             await self._save_offered_buttons()
-            outcome = await self._requests.answer(waiting[offer.need], number)
-            self._offers.mark_button_tap_handled(
-                offer, "" if outcome.succeeded else f"Too late or refused: {sanitize_line(outcome.message, 400)}"
+            outcome = await self._requests.answer(waiting[push.need], number)
+            self._buttons.mark_button_tap_handled(
+                push, "" if outcome.succeeded else f"Too late or refused: {sanitize_line(outcome.message, 400)}"
             )
         await self._save_offered_buttons()
         self._changed.set()
 
     async def _is_button_still_valid(
-        self, need: PendingRequestWithAgent, offer: PushWithButtonsRecord, number: int
+        self, need: PendingRequestWithAgent, push: PushWithButtonsRecord, number: int
     ) -> bool:
         """Return whether a button tapped on the phone would still be offered if its notification were built now.
 
@@ -336,8 +334,8 @@ class PhoneButtonService:
         compose = partial(
             self._build_push_content,
             need,
-            self._build_push_title_and_reply_topic(offer.title, offer.tag),
-            confirming=offer.confirms,
+            self._build_push_title_and_reply_topic(push.title, push.tag),
+            confirming=push.confirms,
         )
         return number in (await self._core.run_in_thread("storage", compose)).labels
 

@@ -37,7 +37,7 @@ def label_planned_task(stored: StoredTask) -> TaskLabel:
     return TaskLabel(task.id, task.title, stored.keys or (fingerprint(task.text),), task.planned_at)
 
 
-class _Place(Record):
+class _LinkedWorktree(Record):
     """The linked worktree that has, or had, an agent's folder."""
 
     top: str
@@ -50,7 +50,7 @@ class WorkKeeper:
     def __init__(self, clock: Clock, environ: Mapping[str, str]) -> None:
         self._clock = clock
         self._environ = environ
-        self._places: dict[str, _Place | None] = {}
+        self._worktrees: dict[str, _LinkedWorktree | None] = {}
         """By work folder. None for one that is in no linked worktree."""
         self._looked_after: dict[str, float] = {}
         """By agent id, the turn after which its folder was last looked at. It may have become a worktree since."""
@@ -66,7 +66,7 @@ class WorkKeeper:
 
     @property
     def follows_worktrees(self) -> bool:
-        return any(self._places.values())
+        return any(self._worktrees.values())
 
     def has_any_folder_come_or_gone(self) -> bool:
         return any(_is_present(top) != was_present for top, was_present in self._presence.items())
@@ -74,56 +74,56 @@ class WorkKeeper:
     def update(self, fleet: Fleet, agents: Sequence[AgentView], tasks: TaskFileContents) -> dict[str, MissingFolder]:
         """Record what is due, and return the tasks whose worktrees are gone, by their agents' folders."""
         folders = [agent.work_folder for agent in agents]
-        self._places = {
-            folder: self._places.get(folder) or self._find_place(agent)
+        self._worktrees = {
+            folder: self._worktrees.get(folder) or self._find_worktree(agent)
             for agent, folder in zip(agents, folders, strict=True)
         }
         self._looked_after = {agent.id: self._looked_after.get(agent.id, 0.0) for agent in agents}
-        by_place: dict[_Place, list[AgentView]] = {}
+        by_worktree: dict[_LinkedWorktree, list[AgentView]] = {}
         for agent, folder in zip(agents, folders, strict=True):
-            if place := self._places[folder]:
-                by_place.setdefault(place, []).append(agent)
-        tops = {place.top for place in by_place}
+            if worktree := self._worktrees[folder]:
+                by_worktree.setdefault(worktree, []).append(agent)
+        tops = {worktree.top for worktree in by_worktree}
         self._stamps = {top: stamp for top, stamp in self._stamps.items() if top in tops}
         self._failures = {top: failure for top, failure in self._failures.items() if top in tops}
         self.errors = {top: error for top, error in self.errors.items() if top in tops}
-        planned = {stored.task.id: stored for stored in (*tasks.finished, *tasks.tasks)} if by_place else {}
+        planned = {stored.task.id: stored for stored in (*tasks.finished, *tasks.tasks)} if by_worktree else {}
         missing: dict[str, MissingFolder] = {}
         presence = {top: _is_present(top) for top in tops}
-        repositories = set(filter(os.path.isdir, {place.common for place in by_place}))
-        for place, workers in by_place.items():
-            if place.common not in repositories:
-                self.errors[place.top] = _describe_missing_repository(place.common)
-            elif presence[place.top]:
-                self._record_if_due(fleet, place, workers, planned)
-            elif loss := self._judge_missing_folder(place):
+        repositories = set(filter(os.path.isdir, {worktree.common for worktree in by_worktree}))
+        for worktree, workers in by_worktree.items():
+            if worktree.common not in repositories:
+                self.errors[worktree.top] = _describe_missing_repository(worktree.common)
+            elif presence[worktree.top]:
+                self._record_if_due(fleet, worktree, workers, planned)
+            elif loss := self._judge_missing_folder(worktree):
                 missing |= dict.fromkeys((agent.work_folder for agent in workers), loss)
         self._presence = presence
         return missing
 
-    def _find_place(self, agent: AgentView) -> _Place | None:
+    def _find_worktree(self, agent: AgentView) -> _LinkedWorktree | None:
         """Look for the worktree of an agent that has none so far, once in each turn."""
         folder = agent.work_folder
         turn = get_turn(agent, self._clock.now()).mark.stamp
-        if folder in self._places and self._looked_after.get(agent.id) == turn:
+        if folder in self._worktrees and self._looked_after.get(agent.id) == turn:
             return None
         self._looked_after[agent.id] = turn
         common = find_repository_without_git(folder)
         top = find_checkout_above(folder) if common else ""
         git_folder = worktrees.read_gitdir_from_dot_git_file(top) if top else ""
         if git_folder and not os.path.isdir(git_folder):  # its repository has moved
-            return _Place(top, os.path.dirname(os.path.dirname(git_folder)))
+            return _LinkedWorktree(top, os.path.dirname(os.path.dirname(git_folder)))
         is_linked = bool(git_folder) and os.path.exists(f"{git_folder}/commondir")
         if common and (is_linked or agent.row):
             self._remember(common)
         if common:
-            return _Place(top, common) if is_linked else None
+            return _LinkedWorktree(top, common) if is_linked else None
         records = known_repositories.find_records_of_folder(self._environ, folder)
         record = records.find_in_folder(folder) if records else None
         if records and record:
-            return _Place(records.get_folder(record), records.common)
+            return _LinkedWorktree(records.get_folder(record), records.common)
         has_moved_too = agent.check and agent.check.repository and not os.path.isdir(agent.check.repository)
-        return _Place(folder, agent.check.repository) if agent.check and has_moved_too else None
+        return _LinkedWorktree(folder, agent.check.repository) if agent.check and has_moved_too else None
 
     def _remember(self, common: str) -> None:
         if common not in self._remembered:
@@ -134,11 +134,11 @@ class WorkKeeper:
     # -- worktrees that are there --------------------------------------------------------------------------------------
 
     def _record_if_due(
-        self, fleet: Fleet, place: _Place, workers: Sequence[AgentView], planned: Mapping[str, StoredTask]
+        self, fleet: Fleet, worktree: _LinkedWorktree, workers: Sequence[AgentView], planned: Mapping[str, StoredTask]
     ) -> None:
         now = self._clock.now()
-        if place.top not in self._failures:
-            self.errors.pop(place.top, None)  # its repository is back
+        if worktree.top not in self._failures:
+            self.errors.pop(worktree.top, None)  # its repository is back
         # Of two agents in one worktree, the planned one stands for the task.
         agent = min(workers, key=lambda worker: (worker.task is None, worker.check is None))
         stored = planned.get(agent.task_id)
@@ -149,21 +149,21 @@ class WorkKeeper:
         is_merged = bool(git and git.is_merged) or bool(agent.check and agent.check.is_merged)
         head = git.head if git else None
         stamp = (max(ends), _get_checked_commit(agent), _is_rejected(agent), is_merged, head)
-        earlier = self._stamps.get(place.top)
-        failures, tried_at = self._failures.get(place.top, (0, 0.0))
+        earlier = self._stamps.get(worktree.top)
+        failures, tried_at = self._failures.get(worktree.top, (0, 0.0))
         is_retry_due = 0 < failures < _FAILURES_BEFORE_REPORT or (failures and now > tried_at + RETRY_SECS)
         if stamp == earlier and not is_retry_due:
             return
-        self._stamps[place.top] = stamp
+        self._stamps[worktree.top] = stamp
         label = _describe_task(agent, stored).replace(finished_at=max(ends) or None)
         try:
-            if not _is_recorded(place, label, head, is_merged=is_merged):
-                recording.record_work(place.top, label)
+            if not _is_recorded(worktree, label, head, is_merged=is_merged):
+                recording.record_work(worktree.top, label)
         except (SotError, OSError) as error:
-            self._note_failure(place.top, failures + 1, describe_error(error))
+            self._note_failure(worktree.top, failures + 1, describe_error(error))
         else:
-            self._failures.pop(place.top, None)
-            self.errors.pop(place.top, None)
+            self._failures.pop(worktree.top, None)
+            self.errors.pop(worktree.top, None)
 
     def _note_failure(self, top: str, failures: int, reason: str) -> None:
         """One failure proves nothing, since the worktree may just have been removed."""
@@ -174,18 +174,18 @@ class WorkKeeper:
 
     # -- worktrees that are gone ---------------------------------------------------------------------------------------
 
-    def _judge_missing_folder(self, place: _Place) -> MissingFolder | None:
-        self.errors.pop(place.top, None)
+    def _judge_missing_folder(self, worktree: _LinkedWorktree) -> MissingFolder | None:
+        self.errors.pop(worktree.top, None)
         try:
-            records = read_task_records(place.common)
+            records = read_task_records(worktree.common)
         except SotError:
             return None
-        record = records.find_in_folder(place.top)
+        record = records.find_in_folder(worktree.top)
         if record is None:
             return None
-        stamp = (record, _fingerprint_branches(place.common, record))
-        if self._stamps.get(place.top) != stamp:
-            self._stamps[place.top] = stamp
+        stamp = (record, _fingerprint_branches(worktree.common, record))
+        if self._stamps.get(worktree.top) != stamp:
+            self._stamps[worktree.top] = stamp
             with suppress(SotError, OSError):  # without evidence, it has not landed
                 record = judging.judge_task(records, record)
         can_be_restored = lost_folders.is_lost(records, record)
@@ -230,10 +230,10 @@ def _describe_task(agent: AgentView, stored: StoredTask | None) -> TaskLabel:
     )
 
 
-def _is_recorded(place: _Place, label: TaskLabel, head: str | None, *, is_merged: bool) -> bool:
+def _is_recorded(worktree: _LinkedWorktree, label: TaskLabel, head: str | None, *, is_merged: bool) -> bool:
     """Return whether the record has all that is known of a worktree, so that a new engine or dashboard runs no git."""
-    worktree_id = read_folder_id(worktrees.read_gitdir_from_dot_git_file(place.top))
-    record = read_task_records(place.common).find_in_worktree(worktree_id) if worktree_id else None
+    worktree_id = read_folder_id(worktrees.read_gitdir_from_dot_git_file(worktree.top))
+    record = read_task_records(worktree.common).find_in_worktree(worktree_id) if worktree_id else None
     if record is None or (record.turn, record.task_id) != (label.finished_at, label.task_id):
         return False
     if is_merged and record.outcome is not Outcome.LANDED:

@@ -81,39 +81,39 @@ class TerminalDialogController:
             if isinstance(client, str):
                 raise RefusedError(f"{DIALOG_CHANGED} ({client})")  # noqa: TRY301
             async with _take_turn(rows.screens.get_typist(row.id)):
-                offer = await self._type_answer(row.id, client, command)
+                parsed = await self._type_answer(row.id, client, command)
         except (CapsuleUnreachable, RefusedError) as error:
             return CommandOutcome.about_agent("", row.label, f": {error.message}", succeeded=False)
-        choice = _find_option_index(offer, command.key)
-        label = "Esc" if choice is None else offer.labels[choice]
-        needs_more = choice is not None and offer.does_option_keep_dialog_open(choice)
+        choice = _find_option_index(parsed, command.key)
+        label = "Esc" if choice is None else parsed.labels[choice]
+        needs_more = choice is not None and parsed.does_option_keep_dialog_open(choice)
         detail = "finish your answer in its terminal" if needs_more else command.seen[0].strip()
         return CommandOutcome.about_agent(f"Answered “{label}” in ", row.label, f": {detail}", succeeded=True)
 
     async def _type_answer(self, row: str, client: CapsuleClient, command: AnswerDialog) -> ParsedDialog:
         """Press the keys for an answer and return the answered dialog. Raises RefusedError if it was not answered."""
         if command.key == _REFUSE_KEY:  # refusing is safe even if part of the dialog is cut off
-            async with self._lock_and_read_dialog(row, client, enlarge=False) as offer:
-                if isinstance(offer, ParsedDialog) and offer.lines == command.seen:
-                    await self._select_option(client, offer, None if offer.is_truncated else offer.deny_option_index)
-                    return offer.replace(labels=()) if offer.is_truncated else offer
-        async with self._lock_and_read_dialog(row, client, enlarge=True) as offer:
-            if isinstance(offer, str):
-                raise RefusedError(f"{DIALOG_CHANGED} ({offer})")
-            if offer.is_truncated or offer.lines != command.seen:
-                raise RefusedError(DIALOG_CUT_OFF if offer.is_truncated else DIALOG_CHANGED)
-            if command.key not in {*offer.option_number_keys, _REFUSE_KEY}:
+            async with self._lock_and_read_dialog(row, client, enlarge=False) as parsed:
+                if isinstance(parsed, ParsedDialog) and parsed.lines == command.seen:
+                    await self._select_option(client, parsed, None if parsed.is_truncated else parsed.deny_option_index)
+                    return parsed.replace(labels=()) if parsed.is_truncated else parsed
+        async with self._lock_and_read_dialog(row, client, enlarge=True) as parsed:
+            if isinstance(parsed, str):
+                raise RefusedError(f"{DIALOG_CHANGED} ({parsed})")
+            if parsed.is_truncated or parsed.lines != command.seen:
+                raise RefusedError(DIALOG_CUT_OFF if parsed.is_truncated else DIALOG_CHANGED)
+            if command.key not in {*parsed.option_number_keys, _REFUSE_KEY}:
                 raise RefusedError(f"its dialog has no option {command.key}; nothing was typed")
-            await self._select_option(client, offer, _find_option_index(offer, command.key))
-            return offer
+            await self._select_option(client, parsed, _find_option_index(parsed, command.key))
+            return parsed
 
-    async def _select_option(self, client: CapsuleClient, offer: ParsedDialog, choice: int | None) -> None:
+    async def _select_option(self, client: CapsuleClient, parsed: ParsedDialog, choice: int | None) -> None:
         """Move to a dialog's option and select it. If the option is None, press Esc instead.
 
         Raises RefusedError if the keys have no effect.
         """
-        current = offer
-        for _ in offer.labels:  # no option is more key presses away than there are options
+        current = parsed
+        for _ in parsed.labels:  # no option is more key presses away than there are options
             key, is_last = ("escape", True) if choice is None else current.next_key_to_select_option(choice)
             key_press = KeyPress(key.removeprefix("shift+"), shift=key.startswith("shift+"))
             error = await client.send_keys([key_press])
@@ -124,7 +124,7 @@ class TerminalDialogController:
                 return
             moved = await _read_stable_dialog(client)
             # Only the selection may have moved. Anything else is another dialog, which must not get the next key.
-            if isinstance(moved, str) or moved == current or (moved.body, moved.labels) != (offer.body, offer.labels):
+            if isinstance(moved, str) or moved == current or (moved.body, moved.labels) != (parsed.body, parsed.labels):
                 break
             current = moved
         raise RefusedError("its dialog did not follow the arrow keys; no answer was given")

@@ -18,7 +18,7 @@ from sot_tui.agents.doors import own_server
 from sot_tui.agents.installed import AgentUnavailable, find_installed_program, find_program, is_executable
 from sot_tui.agents.releases import program_help
 from sot_tui.agents.sandboxes import caches
-from sot_tui.agents.sandboxes.interface import SANDBOX_VARIABLE, AgentSandbox, SandboxPlace
+from sot_tui.agents.sandboxes.interface import SANDBOX_VARIABLE, AgentSandbox, SandboxSite
 from sot_tui.agents.talk import poll_command
 from sot_tui.agents.talk.row_briefing import (
     AgentLaunch,
@@ -230,16 +230,16 @@ def _build_setup_arguments(
     own = definition.replace(start=sandbox.remove_settings(definition.start)) if sandbox else definition
     setup = row_setup.build_launch_arguments(home, own, agent_env, row.cwd, conversation, address)
     setup = deny_rules.add_deny_rules(setup, row, own.start, agent_env)
-    return sandbox.complete(setup, _find_sandbox_place(row), agent_env) if sandbox else setup
+    return sandbox.complete(setup, _find_sandbox_site(row), agent_env) if sandbox else setup
 
 
 def _find_sandbox(row: Row) -> AgentSandbox | None:
     return get_adapter(row.agent).find_sandbox(row.arguments)
 
 
-def _find_sandbox_place(row: Row) -> SandboxPlace:
+def _find_sandbox_site(row: Row) -> SandboxSite:
     try:
-        return sandboxing.find_sandbox_place(row)
+        return sandboxing.find_sandbox_site(row)
     except SotError as error:
         raise AgentUnavailable(f"its sandbox could not be set up: {error.message}") from error
 
@@ -385,12 +385,12 @@ def prepare_launch(
     sandbox = _find_sandbox(row)
     marks.record_terminal(row.id, is_sandboxed=sandbox is not None)
     if sandbox:
-        place = _find_sandbox_place(row)
-        sandboxing.create_writable_folders(place)
-        if place.cache:  # it is in a worktree of ours
-            marks.mark(place.root)
-            caches.lend_downloads(place.cache, launch.environ)
-        sandbox.prepare(place, launch.environ)
+        site = _find_sandbox_site(row)
+        sandboxing.create_writable_folders(site)
+        if site.cache:  # it is in a worktree of ours
+            marks.mark(site.root)
+            caches.lend_downloads(site.cache, launch.environ)
+        sandbox.prepare(site, launch.environ)
     if row.account:
         install_targets.install_hooks_for_new_account(
             home, catalog.get_agent_definition(row.agent), environ, row.account

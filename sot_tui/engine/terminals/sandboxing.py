@@ -3,7 +3,7 @@
 import os
 
 from sot_tui.agents import arguments
-from sot_tui.agents.sandboxes.interface import AgentSandbox, SandboxPlace
+from sot_tui.agents.sandboxes.interface import AgentSandbox, SandboxSite
 from sot_tui.base import paths
 from sot_tui.git import repos, runner, side_folders, worktrees
 from sot_tui.git.outcomes.known_repositories import read_known_repositories
@@ -37,24 +37,24 @@ def find_repository_of_own_worktree(root: str) -> str:
     )
 
 
-def find_sandbox_place(row: Row) -> SandboxPlace:
+def find_sandbox_site(row: Row) -> SandboxSite:
     """Raises RefusedError if git fails."""
-    place = SandboxPlace(os.path.realpath(row.root), os.path.realpath(row.cwd))
-    repository = find_repository_of_own_worktree(place.root)
+    site = SandboxSite(os.path.realpath(row.root), os.path.realpath(row.cwd))
+    repository = find_repository_of_own_worktree(site.root)
     if not repository:
-        return place
-    place = place.replace(cache=f"{side_folders.get_path(side_folders.CACHES, place.root)}/tools")
+        return site
+    site = site.replace(cache=f"{side_folders.get_path(side_folders.CACHES, site.root)}/tools")
     # The agent can write to its worktree's git folder, so nothing in there may choose what else it gets.
     common = repos.find_common_git_folder(repository)
-    own = os.path.realpath(worktrees.read_gitdir_from_dot_git_file(place.root))
+    own = os.path.realpath(worktrees.read_gitdir_from_dot_git_file(site.root))
     if os.path.dirname(own) != f"{common}/worktrees":
-        return place
+        return site
     names = ["objects", *(name for name in _OPTIONAL_FOLDERS if os.path.isdir(f"{common}/{name}"))]
     if "reftable" not in names:
         branches = f"refs/heads/{worktrees.BRANCH_PREFIX}".rstrip("/")
         names += (branches, f"logs/{branches}")
     git_folders = (own, *(f"{common}/{name}" for name in names))
-    return place.replace(git_folders=git_folders, branch=_find_own_branch(place.root, repository))
+    return site.replace(git_folders=git_folders, branch=_find_own_branch(site.root, repository))
 
 
 def _find_own_branch(root: str, repository: str) -> str:
@@ -66,9 +66,9 @@ def _find_own_branch(root: str, repository: str) -> str:
     return next((tree.branch for tree in trees if os.path.realpath(tree.path) == root), "") or branch
 
 
-def create_writable_folders(place: SandboxPlace) -> None:
-    for folder in place.git_folders:  # git removes a folder of branches once it has packed them
+def create_writable_folders(site: SandboxSite) -> None:
+    for folder in site.git_folders:  # git removes a folder of branches once it has packed them
         os.makedirs(folder, exist_ok=True)
-    if place.cache:
-        side_folders.create(side_folders.CACHES, place.root)
-        os.makedirs(place.cache, exist_ok=True)
+    if site.cache:
+        side_folders.create(side_folders.CACHES, site.root)
+        os.makedirs(site.cache, exist_ok=True)

@@ -25,7 +25,7 @@ READ_SECS = 15.0
 """How long our text may lie unread in a terminal before it is taken back."""
 READ_AFTER_SHORTCUT_SECS = 0.5
 """The same after a shortcut of the user's. It may have opened an editor, whose text ours would join."""
-OFFER_AGAIN_SECS = 15.0
+TYPE_AGAIN_SECS = 15.0
 """How long to wait after that, unless the screen changes."""
 
 _ENTER = b"\r"
@@ -57,7 +57,7 @@ class _TypedText(Record):
     """The count of the user's inputs when it was typed."""
 
 
-class _UnreadOffer(Record):
+class _UnreadText(Record):
     revision: int
     until: float
 
@@ -74,12 +74,12 @@ class Typist:
         self.has_agent_settled = False
         """The agent has finished starting, and its last prompt was no slash command."""
         self._typed: _TypedText | None = None
-        self._unread_offer: _UnreadOffer | None = None
+        self._unread_text: _UnreadText | None = None
 
     def explain_wait(self, snapshot: TerminalSnapshot) -> str:
         """Return why no new text may be typed even into a box that looks empty, or ""."""
-        offer = self._unread_offer
-        is_still_away = offer and offer.revision == snapshot.screen.revision and _now() < offer.until
+        unread = self._unread_text
+        is_still_away = unread and unread.revision == snapshot.screen.revision and _now() < unread.until
         return NOT_READING if is_still_away or snapshot.queued else snapshot.intake.obstacle
 
     async def watch_screen(self, stalled_secs: float, secs: float = MAX_WAIT_SECS) -> AsyncIterator[TerminalSnapshot]:
@@ -130,7 +130,7 @@ class Typist:
             if isinstance(current, TerminalRequestRefused):
                 return Written()
             if current.intake.was_taken_back:
-                self._unread_offer = _UnreadOffer(current.screen.revision, _now() + OFFER_AGAIN_SECS)
+                self._unread_text = _UnreadText(current.screen.revision, _now() + TYPE_AGAIN_SECS)
                 return WriteRefused(NOT_READING)
             if is_overdue or not current.queued:
                 return Written()

@@ -16,8 +16,8 @@ from contextlib import asynccontextmanager, closing
 
 from sot_tui.base import about, processes, start_lock
 from sot_tui.client import daemon_lock, waiting
-from sot_tui.engine.daemon.hand_over import DaemonHandover
 from sot_tui.engine.daemon.hosting import EngineWriteLock, get_read_only_reason
+from sot_tui.engine.daemon.takeover import DaemonTakeover
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.service import Engine
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_any_event, wait_for_event
@@ -68,7 +68,7 @@ class EngineProvider:
         read_only_reason = get_read_only_reason(home, requested=readonly) if readonly or why_not_user is None else ""
         self._hosting = EngineWriteLock(home, environ, read_only_reason)
         self._pool = GrowingThreadPool("connect", 4)
-        self._handover = DaemonHandover(home, environ, self._pool.run)
+        self._takeover = DaemonTakeover(home, environ, self._pool.run)
         self._last_fleet: Fleet | None = None
         self._hosted: Engine | None = None
         """The engine that held the lock when this dashboard closed."""
@@ -87,14 +87,14 @@ class EngineProvider:
                 await self._run_or_connect_to_engine()
             finally:
                 self._hosting.release()
-            if self._hosted and not self._handover.has_started_daemon:
+            if self._hosted and not self._takeover.has_started_daemon:
                 await self._reconsider_daemon(self._hosted)
-            await self._handover.wait_for_daemon()
-        return self._handover.exit_message
+            await self._takeover.wait_for_daemon()
+        return self._takeover.exit_message
 
     def describe_unfinished_exit(self) -> str:
         """Return the message to print if the dashboard exits before `run` has returned. Any thread may call this."""
-        return self._handover.describe_unfinished_exit()
+        return self._takeover.describe_unfinished_exit()
 
     async def _run_or_connect_to_engine(self) -> None:
         """Host the engine if its lock is free, or else be the holder's client. Decide again whenever that is lost."""
@@ -179,25 +179,25 @@ class EngineProvider:
                 yield engine
             finally:
                 if engine.fleet.is_host and not self.is_restarting:
-                    await self._prepare_hand_over(engine)
+                    await self._prepare_takeover(engine)
                 self._set_transport(None)
 
-    async def _prepare_hand_over(self, engine: Engine) -> None:
+    async def _prepare_takeover(self, engine: Engine) -> None:
         self._hosted = engine
         self._expects_other_dashboard = _can_other_dashboard_take_over(engine)
         if not self._expects_other_dashboard:
             is_loaded = await engine.wait_until_loaded(LOAD_SECS)
             on_leave = engine.config.get_str("on_leave")
-            await self._handover.start_daemon_if_needed(engine.fleet, on_leave, is_complete=is_loaded)
+            await self._takeover.start_daemon_if_needed(engine.fleet, on_leave, is_complete=is_loaded)
 
     async def _reconsider_daemon(self, stopped: Engine) -> None:
         """Decide again, after the engine has stopped, whether a daemon must take over.
 
         Meanwhile a last request may have planned a task, or the other dashboard may have closed.
         """
-        if self._expects_other_dashboard and await self._handover.wait_for_other_engine():
+        if self._expects_other_dashboard and await self._takeover.wait_for_other_engine():
             return
-        await self._handover.start_daemon_if_needed(stopped.fleet, stopped.config.get_str("on_leave"))
+        await self._takeover.start_daemon_if_needed(stopped.fleet, stopped.config.get_str("on_leave"))
 
     async def _run_as_client(self, client: EngineSocketClient) -> None:
         start_lock.release()
@@ -208,7 +208,7 @@ class EngineProvider:
         try:
             await wait_for_any_event(client.lost, self._closed)
             if self._closed.is_set():
-                await self._handover.set_agents_still_running_message(client.fleet)
+                await self._takeover.set_agents_still_running_message(client.fleet)
         finally:
             await client.close()
             self._set_transport(None)

@@ -22,7 +22,7 @@ from sot_tui.base.records import Record
 from sot_tui.base.text import short_hash
 from sot_tui.git import repos, side_folders
 from sot_tui.git.working_copy import shared_git
-from sot_tui.git.working_copy.shared_git import SharedPlace, SharedValue, SharedValues
+from sot_tui.git.working_copy.shared_git import SharedPart, SharedValue, SharedValues
 from sot_tui.git.worktrees import join_names_with_limit
 
 _MAX_NAMED = 3
@@ -52,16 +52,16 @@ def _from_stored(text: str) -> str:
 
 def _pack(values: SharedValues) -> tuple[_StoredValue, ...]:
     return tuple(
-        _StoredValue(_to_stored(place.path), _to_stored(place.setting), _to_stored(value.data), value.mode)
-        for place, value in values.items()
+        _StoredValue(_to_stored(part.path), _to_stored(part.setting), _to_stored(value.data), value.mode)
+        for part, value in values.items()
     )
 
 
 def _unpack(stored: Iterable[_StoredValue]) -> SharedValues:
     values = {}
     for item in stored:
-        place = SharedPlace(_from_stored(item.path), _from_stored(item.setting))
-        values[place] = SharedValue(item.data.encode("latin-1", "replace"), item.mode)
+        part = SharedPart(_from_stored(item.path), _from_stored(item.setting))
+        values[part] = SharedValue(item.data.encode("latin-1", "replace"), item.mode)
     return values
 
 
@@ -88,9 +88,9 @@ class _SetupRecord:
         unfinished = tuple(map(_to_stored, sorted(self.unfinished)))
         self.file.write(encode_value(_StoredRecord(unfinished, _pack(earlier), _pack(self.added))))
 
-    def has_added(self, place: SharedPlace, values: SharedValues) -> bool:
-        """Return whether a set-up has added what is in a place, and nobody has changed it since."""
-        return place in values and self.added.get(place) == values[place]
+    def has_added(self, part: SharedPart, values: SharedValues) -> bool:
+        """Return whether a set-up has added what is in a part, and nobody has changed it since."""
+        return part in values and self.added.get(part) == values[part]
 
 
 def _find_record(main: str) -> _SetupRecord:
@@ -129,22 +129,22 @@ def _begin_setup(main: str, top: str) -> None:
     side_folders.delete_orphans(side_folders.SHARED_GIT)
     with _edit_record(main) as record:
         values = shared_git.read_values(main)
-        from_setups = {place for place in values if record.has_added(place, values)}
+        from_setups = {part for part in values if record.has_added(part, values)}
         for other in record.unfinished:
             from_setups.update(shared_git.list_pointing_into(values, other))
         if record.unfinished:  # an installer may be in the middle of replacing a hook
-            from_setups.update(place for place in record.earlier if place not in values or not values[place].data)
-        replaced = {place: record.earlier[place] for place in from_setups if place in record.earlier}
+            from_setups.update(part for part in record.earlier if part not in values or not values[part].data)
+        replaced = {part: record.earlier[part] for part in from_setups if part in record.earlier}
         from_setups.update(_list_backups(values, record.earlier, replaced))
-        record.earlier = {place: value for place, value in values.items() if place not in from_setups} | replaced
-        record.added = {place: value for place, value in values.items() if record.has_added(place, values)}
+        record.earlier = {part: value for part, value in values.items() if part not in from_setups} | replaced
+        record.added = {part: value for part, value in values.items() if record.has_added(part, values)}
         record.unfinished.add(top)
 
 
-def _list_backups(values: SharedValues, earlier: SharedValues, replaced: SharedValues) -> list[SharedPlace]:
+def _list_backups(values: SharedValues, earlier: SharedValues, replaced: SharedValues) -> list[SharedPart]:
     """List the new files to which an installer has moved the `replaced` hooks, such as `pre-commit.legacy`."""
-    hooks = {value for place, value in replaced.items() if not place.setting}
-    return [place for place, value in values.items() if place not in earlier and value in hooks]
+    hooks = {value for part, value in replaced.items() if not part.setting}
+    return [part for part, value in values.items() if part not in earlier and value in hooks]
 
 
 def _end_setup(main: str, top: str, tell: Callable[[str], None], *, keeps_added: bool) -> None:
@@ -153,16 +153,16 @@ def _end_setup(main: str, top: str, tell: Callable[[str], None], *, keeps_added:
             return  # the record was lost, so what was there before is unknown
         values = shared_git.read_values(main)
         pointing = shared_git.list_pointing_into(values, top)
-        changed = [place for place in pointing if values[place] != record.earlier.get(place)]
-        added = [place for place in changed if keeps_added and place not in record.earlier]
-        undone = [place for place in changed if place not in added]
-        for place in undone:
-            _keep_copy(record.folder, place, values[place], top)
-            shared_git.write_value(main, place, values[place], record.earlier.get(place))
-        replaced = {place: record.earlier[place] for place in undone if place in record.earlier}
-        for place in _list_backups(values, record.earlier, replaced):
-            shared_git.write_value(main, place, values[place], None)  # it could stop the next installation
-        record.added |= {place: values[place] for place in added}
+        changed = [part for part in pointing if values[part] != record.earlier.get(part)]
+        added = [part for part in changed if keeps_added and part not in record.earlier]
+        undone = [part for part in changed if part not in added]
+        for part in undone:
+            _keep_copy(record.folder, part, values[part], top)
+            shared_git.write_value(main, part, values[part], record.earlier.get(part))
+        replaced = {part: record.earlier[part] for part in undone if part in record.earlier}
+        for part in _list_backups(values, record.earlier, replaced):
+            shared_git.write_value(main, part, values[part], None)  # it could stop the next installation
+        record.added |= {part: values[part] for part in added}
         record.unfinished.remove(top)
     if undone:
         tell(
@@ -176,15 +176,15 @@ def _end_setup(main: str, top: str, tell: Callable[[str], None], *, keeps_added:
         )
 
 
-def _keep_copy(folder: str, place: SharedPlace, value: SharedValue, top: str) -> None:
+def _keep_copy(folder: str, part: SharedPart, value: SharedValue, top: str) -> None:
     """The user may have edited it during the set-up. Copies that differ only in the worktree's path share a file."""
     digest = short_hash(_to_stored(value.data.replace(os.fsencode(top), b"")))
-    name = "settings" if place.setting else os.path.basename(place.path)
+    name = "settings" if part.setting else os.path.basename(part.path)
     Disk().write_atomically(f"{folder}/{name}-{digest}", value.data.replace(b"\0", b"\n"))
 
 
-def _describe(places: Iterable[SharedPlace]) -> str:
-    return join_names_with_limit(list(dict.fromkeys(place.describe() for place in places)), _MAX_NAMED)
+def _describe(parts: Iterable[SharedPart]) -> str:
+    return join_names_with_limit(list(dict.fromkeys(part.describe() for part in parts)), _MAX_NAMED)
 
 
 def find_reason_to_keep(main: str, top: str) -> str:
@@ -197,10 +197,10 @@ def find_reason_to_keep(main: str, top: str) -> str:
     pointing = shared_git.list_pointing_into(values, top)
     if pointing:
         record.load()
-    dependent = [place for place in pointing if not record.has_added(place, values)]
+    dependent = [part for part in pointing if not record.has_added(part, values)]
     if not dependent:
         return ""
-    files = join_names_with_limit(list(dict.fromkeys(place.path for place in dependent)), _MAX_NAMED)
+    files = join_names_with_limit(list(dict.fromkeys(part.path for part in dependent)), _MAX_NAMED)
     return f"your main checkout needs it for {_describe(dependent)}; install that again from there, or edit {files}"
 
 
@@ -212,13 +212,13 @@ def take_back_additions(main: str, top: str) -> None:
         return
     with _edit_record(main) as record:
         values = shared_git.read_values(main)
-        for place in shared_git.list_pointing_into(record.added, top):
-            if record.has_added(place, values):
-                shared_git.write_value(main, place, values[place], None)
-            del record.added[place]
+        for part in shared_git.list_pointing_into(record.added, top):
+            if record.has_added(part, values):
+                shared_git.write_value(main, part, values[part], None)
+            del record.added[part]
 
 
-def describe_broken_places(main: str, top: str) -> str:
+def describe_broken_parts(main: str, top: str) -> str:
     """Name the hooks and settings that point into the deleted worktree `top`. Return "" if none is known."""
     try:
         pointing = shared_git.list_pointing_into(shared_git.read_values(main), top)

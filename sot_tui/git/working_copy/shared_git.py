@@ -24,7 +24,7 @@ _LISTS_OF_REPOSITORIES = frozenset({"safe.directory", "maintenance.repo"})
 """These settings name a worktree for its own sake, and no other checkout depends on them."""
 
 
-class SharedPlace(Record):
+class SharedPart(Record):
     """A hook's file, or a setting in a config file."""
 
     path: str
@@ -36,14 +36,14 @@ class SharedPlace(Record):
 
 
 class SharedValue(Record):
-    """What is in a `SharedPlace`."""
+    """What is in a `SharedPart`."""
 
     data: bytes
     """A file's contents, a link's target, or settings in the form of `git config -z --list`."""
     mode: int = 0
 
 
-SharedValues = dict[SharedPlace, SharedValue]
+SharedValues = dict[SharedPart, SharedValue]
 
 
 def read_values(main: str) -> SharedValues:
@@ -58,9 +58,9 @@ def read_values(main: str) -> SharedValues:
             hook_folders.append(os.path.normpath(os.path.join(main, os.path.expanduser(value))))
         if origin.startswith("file:") and key not in _LISTS_OF_REPOSITORIES:
             section = key.rpartition(".")[0]
-            place = SharedPlace(files[origin], section if "." in section else key)
-            earlier_entries = values[place].data if place in values else b""
-            values[place] = SharedValue(earlier_entries + runner.join_with_nul([entry]))
+            part = SharedPart(files[origin], section if "." in section else key)
+            earlier_entries = values[part].data if part in values else b""
+            values[part] = SharedValue(earlier_entries + runner.join_with_nul([entry]))
     for folder in hook_folders:
         _add_hook_files(values, folder, _HOOK_FOLDER_DEPTH)
     return values
@@ -70,18 +70,18 @@ def _add_hook_files(values: SharedValues, path: str, depth: int) -> None:
     """Add what is at `path`. A link counts together with its target, since an installer may write to either."""
     with suppress(FileNotFoundError, NotADirectoryError):
         if os.path.islink(path):
-            values[SharedPlace(path)] = SharedValue(os.readlink(os.fsencode(path)), stat.S_IFLNK)
+            values[SharedPart(path)] = SharedValue(os.readlink(os.fsencode(path)), stat.S_IFLNK)
             path = os.path.realpath(path)
         status = os.lstat(path)
         if stat.S_ISREG(status.st_mode) and status.st_size <= _MAX_HOOK_BYTES:
-            values[SharedPlace(path)] = SharedValue(Disk().read(path), status.st_mode)
+            values[SharedPart(path)] = SharedValue(Disk().read(path), status.st_mode)
         elif stat.S_ISDIR(status.st_mode) and depth:
             for name in sorted(os.listdir(path)):
                 if not name.endswith(".sample"):
                     _add_hook_files(values, f"{path}/{name}", depth - 1)
 
 
-def list_pointing_into(values: SharedValues, top: str) -> list[SharedPlace]:
+def list_pointing_into(values: SharedValues, top: str) -> list[SharedPart]:
     """List the hooks and settings outside the folder `top` that name it, or a file in it."""
     real_top = os.path.realpath(top)
     parent, name = os.path.split(real_top)
@@ -92,27 +92,27 @@ def list_pointing_into(values: SharedValues, top: str) -> list[SharedPlace]:
     def is_inside(path: str) -> bool:
         return f"{os.path.realpath(path)}/".startswith(f"{real_top}/")
 
-    places = []
-    for place, value in values.items():
+    parts = []
+    for part, value in values.items():
         is_named = pattern.search(value.data.replace(b"\\", b""))  # a script may escape a path's spaces
-        is_linked = stat.S_ISLNK(value.mode) and is_inside(place.path)
-        if (is_named or is_linked) and not is_inside(os.path.dirname(place.path)):
-            places.append(place)
-    return places
+        is_linked = stat.S_ISLNK(value.mode) and is_inside(part.path)
+        if (is_named or is_linked) and not is_inside(os.path.dirname(part.path)):
+            parts.append(part)
+    return parts
 
 
-def write_value(main: str, place: SharedPlace, present: SharedValue, wanted: SharedValue | None) -> None:
-    """Replace the `present` value of a place. With None, delete it. Raises RefusedError or OSError."""
-    if place.setting:
-        _write_settings(main, place.path, _parse_settings(present), _parse_settings(wanted) if wanted else {})
+def write_value(main: str, part: SharedPart, present: SharedValue, wanted: SharedValue | None) -> None:
+    """Replace the `present` value of a part. With None, delete it. Raises RefusedError or OSError."""
+    if part.setting:
+        _write_settings(main, part.path, _parse_settings(present), _parse_settings(wanted) if wanted else {})
     elif wanted is None:
-        os.unlink(place.path)
+        os.unlink(part.path)
     elif stat.S_ISLNK(wanted.mode):
-        temporary = f"{place.path}.sot-tui-{os.getpid()}"
+        temporary = f"{part.path}.sot-tui-{os.getpid()}"
         os.symlink(wanted.data, temporary)
-        os.replace(temporary, place.path)
+        os.replace(temporary, part.path)
     else:
-        Disk().write_atomically(place.path, wanted.data, stat.S_IMODE(wanted.mode))
+        Disk().write_atomically(part.path, wanted.data, stat.S_IMODE(wanted.mode))
 
 
 def _parse_settings(value: SharedValue) -> dict[str, list[str]]:

@@ -60,7 +60,7 @@ def accept(state: MachineState, line: AgentListEntry, git: GitStatus) -> None:
         if is_stored and not state.find_agent_list_entry(key):  # it was merged and removed
             state.update_agent_marks(key, accepted="")
     state.update_agent_marks(line.identity, accepted=git.work_version)
-    hand_over_marks(state)
+    send_accepted_marks(state)
 
 
 async def reject(state: MachineState, line: AgentListEntry) -> bool:
@@ -119,7 +119,7 @@ def _clear_mark(state: MachineState, line: AgentListEntry) -> None:
         state.update_agent_marks(line.identity, accepted="")
 
 
-def hand_over_marks(state: MachineState) -> None:
+def send_accepted_marks(state: MachineState) -> None:
     """Send each acceptance that is still only a mark to its engine, if that engine can store it now."""
     dashboard = state.dashboard
     if not any("accepted" in fields for fields in dashboard.marks.by_key.values()):
@@ -129,10 +129,10 @@ def hand_over_marks(state: MachineState) -> None:
             machine = dashboard.get_machine(line)
             is_ready = machine.fleet.is_host and not machine.outage
             if is_ready and line.has_result and find_git_status(machine.fleet, line):
-                _send(state, line, _hand_over_mark(state, line))
+                _send(state, line, _send_accepted_mark(state, line))
 
 
-async def _hand_over_mark(state: MachineState, line: AgentListEntry) -> None:
+async def _send_accepted_mark(state: MachineState, line: AgentListEntry) -> None:
     """Ask the engine to store one acceptance, and then clear the mark.
 
     After an outage the mark stays, so that it is sent again. It also stays if the user has meanwhile accepted another

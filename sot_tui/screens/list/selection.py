@@ -206,7 +206,7 @@ class AgentSelection:
 
     def show_entries_matching_filter(self) -> None:
         """Fill the list with the entries that match the filter."""
-        accepted.hand_over_marks(self._machine_state)
+        accepted.send_accepted_marks(self._machine_state)
         fleet = self._machine_state.fleet
         everyone = self._list_entries()
         in_use = self._in_use()

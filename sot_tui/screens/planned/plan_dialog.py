@@ -18,7 +18,7 @@ from sot_tui.fleet.planned.warnings.machine import NEEDS_OPEN_DASHBOARD
 from sot_tui.fleet.planned.warnings.project import BASE_FAILS
 from sot_tui.fleet.planned.warnings.values import PlanWarning, Solution
 from sot_tui.screens.base_screen import OPENING
-from sot_tui.screens.planned import corrections, places, plan_text
+from sot_tui.screens.planned import corrections, locations, plan_text
 from sot_tui.screens.planned.plan_rows import (
     FoldedLines,
 )
@@ -58,7 +58,7 @@ class PlanDialog(PlanView[str | Unplanned]):
             self._begin_changing_machine(self.plan.last_machine)
 
     async def _compare_with_own_project(self) -> None:
-        self._clone_warnings = await places.compare_with_own_project(self.machine_state, self.request, self.plan)
+        self._clone_warnings = await locations.compare_with_own_project(self.machine_state, self.request, self.plan)
         if self._clone_warnings:
             self.show_plan(self.request, self.plan)
 
@@ -169,14 +169,14 @@ class PlanDialog(PlanView[str | Unplanned]):
 
     async def _change_machine(self, server: str) -> None:
         try:
-            name = server or await places.choose_machine(self, self._servers, self.request.machine)
+            name = server or await locations.choose_machine(self, self._servers, self.request.machine)
             if name is None:
                 return
             request = self.request.replace(machine=name)
             self._asked_server = name
             self._redraw()
             with self.showing_refusal():
-                if not name or await places.prepare_server(self, request, self.show_step):
+                if not name or await locations.prepare_server(self, request, self.show_step):
                     await self.preview(request)
         finally:
             self._is_changing_machine = False
@@ -218,7 +218,7 @@ class PlanDialog(PlanView[str | Unplanned]):
     async def _store_after_trial(self, waiting: TaskPlan) -> None:
         """Store the plan once the trial of its base has ended, unless that has failed."""
         self._set_waiting(is_waiting=True)
-        await wait_for_trial(places.find_place(self.machine_state, self.request, waiting).machine, waiting)
+        await wait_for_trial(locations.find_location(self.machine_state, self.request, waiting).machine, waiting)
         self._set_waiting(is_waiting=False)
         await self.preview(self.request)
         failures = [

@@ -20,7 +20,7 @@ from sot_tui.fleet.planned.warnings.values import PlanWarning
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.dialogs.yes_no import ConfirmationButton, YesNoDialog
-from sot_tui.screens.planned import places, plan_text
+from sot_tui.screens.planned import locations, plan_text
 from sot_tui.screens.planned.defaults import fill_in_defaults
 from sot_tui.screens.planned.plan_rows import (
     PlanRow,
@@ -98,12 +98,12 @@ class PlanView[T](YesNoDialog[T]):
             yield KeyHintLine(self.KEY_CONTEXT)
 
     @property
-    def place(self) -> places.Place:
-        return places.find_place(self.machine_state, self.request, self.plan)
+    def location(self) -> locations.PlanLocation:
+        return locations.find_location(self.machine_state, self.request, self.plan)
 
     @property
     def _servers(self) -> list[str]:
-        return places.list_servers(self.machine_state, self.plan)
+        return locations.list_servers(self.machine_state, self.plan)
 
     async def preview(self, request: PlanTasks) -> None:
         plan = await self.machine_state.client.run_command(request.replace(preview=True))
@@ -251,7 +251,7 @@ class PlanView[T](YesNoDialog[T]):
 
     def _wrap_remarks(self, width: int) -> list[str]:
         """Return the lines of the engine's remarks on how it read the list and how the tasks will run."""
-        paragraphs = (self.reading.note, name_machine(self.plan.message, self.place.machine.name))
+        paragraphs = (self.reading.note, name_machine(self.plan.message, self.location.machine.name))
         lines: list[str] = []
         for paragraph in paragraphs:
             if paragraph:
@@ -262,7 +262,7 @@ class PlanView[T](YesNoDialog[T]):
         tasks = self.plan.tasks
         project = os.path.basename(tasks[0].project if tasks else self.request.root)
         question = f"Plan {pluralize(len(tasks), 'task')} in {project}{self._name_author()}?"
-        title = self.place.machine.prefix_title_with_machine(question)
+        title = self.location.machine.prefix_title_with_machine(question)
         if self.warnings:
             title += f"  {pluralize(len(self.warnings), 'warning')} below"
         return show.make_sanitized_content(show.fit_to_width(title, width), "b")
@@ -281,7 +281,7 @@ class PlanView[T](YesNoDialog[T]):
         return [Content.styled(line, style) for line in (*lines, *padding)]
 
     def _describe_remedy(self, warning: PlanWarning) -> str:
-        return plan_text.describe_remedy(warning, self.request, self.place.machine.name)
+        return plan_text.describe_remedy(warning, self.request, self.location.machine.name)
 
     def _paint(self, key: str, width: int, selected: bool) -> tuple[StyledTextSpan, ...]:
         return paint_row(describe_row(self._get_row(key), self._waits, self._agent_names), width, selected=selected)

@@ -8,7 +8,7 @@ from sot_tui.fleet.planned.task_list import IN_ORDER, PHASES
 from sot_tui.fleet.planned.warnings.agents import TRUST
 from sot_tui.fleet.planned.warnings.values import PlanWarning, Solution
 from sot_tui.screens.dialogs.project import open_project_dialog
-from sot_tui.screens.planned import corrections, places
+from sot_tui.screens.planned import corrections, locations
 from sot_tui.screens.planned.trust import ask_for_trust
 from sot_tui.screens.servers import sending
 lazy from sot_tui.screens.planned.plan_view import PlanView
@@ -88,9 +88,9 @@ class WarningSettler:
         request = view.request
         match solution:
             case Solution.SET_UP_PROJECT | Solution.REVIEW_COMMANDS:
-                await open_project_dialog(view, view.place.machine, view.place.root)
+                await open_project_dialog(view, view.location.machine, view.location.root)
             case Solution.USE_OWN_SETTINGS:
-                await places.offer_own_settings(view, request, view.place)
+                await locations.offer_own_settings(view, request, view.location)
             case Solution.SEND_SECRETS:
                 await sending.offer_secrets_again(view, LocateCopy(request.root, request.machine, request.base))
             case Solution.KEEP_SERVERS_COMMITS:

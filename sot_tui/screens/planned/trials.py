@@ -5,7 +5,7 @@ from typing import Protocol
 
 from sot_tui.agents.permission_modes import SANDBOX
 from sot_tui.engine.client import CountTrials, PlanTasks, TaskPlan
-from sot_tui.screens.planned.places import find_place
+from sot_tui.screens.planned.locations import find_location
 lazy from sot_tui.screens.window_state import MachineState
 
 POLL_SECS = 1.0
@@ -28,7 +28,7 @@ async def follow_trials(machine: MachineState, dialog: OpenPlan) -> None:
         conditions = (dialog.request.machine, any(agent.mode == SANDBOX for agent in shown.agents))
         is_outdated |= begun_for != conditions
         if shown.base and (
-            is_outdated or await _has_trial_ended(find_place(machine, dialog.request, shown).machine, shown)
+            is_outdated or await _has_trial_ended(find_location(machine, dialog.request, shown).machine, shown)
         ):
             request = dialog.request
             plan = await machine.client.run_command(request.replace(preview=True, try_base=begun_for != conditions))

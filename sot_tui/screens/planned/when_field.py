@@ -31,13 +31,13 @@ def suggest_conditions(machine: MachineState, typed: str) -> list[str]:
     if not machine.name:  # another machine does not know the names that the user has given here
         given = (labels.get_user_marks(fleet, agent, machine.dashboard.marks).name for agent in agents)
         names = [*filter(None, given), *names]
-    offers = ["now", "in turn", "at 02:00", "when the limit resets"]
-    offers += [f"after {name}{end}" for name in names for end in ("", " is merged")]
+    conditions = ["now", "in turn", "at 02:00", "when the limit resets"]
+    conditions += [f"after {name}{end}" for name in names for end in ("", " is merged")]
     words = typed.lower().replace("@", "").split()
     # Digits mean that the user is typing a time, unless they are part of an agent's name.
-    if typed.strip() in offers or (words[:1] != ["after"] and any(map(str.isdigit, typed))):
+    if typed.strip() in conditions or (words[:1] != ["after"] and any(map(str.isdigit, typed))):
         return []
-    matches = [offer for offer in offers if all(word in offer.lower() for word in words)]
+    matches = [condition for condition in conditions if all(word in condition.lower() for word in words)]
     return sorted(matches, key=len) if len(words) > 1 else matches
 
 
@@ -71,8 +71,8 @@ class WhenField(Vertical):
         return self.field.value
 
     def _show_suggestions(self) -> None:
-        offers = suggest_conditions(self._get_machine(), self.field.value) if self.field.has_focus else []
-        self._suggestions.show_suggestions(offers, min(_SHOWN_LINES, self.app.size.height // 8))
+        conditions = suggest_conditions(self._get_machine(), self.field.value) if self.field.has_focus else []
+        self._suggestions.show_suggestions(conditions, min(_SHOWN_LINES, self.app.size.height // 8))
 
     def on_input_changed(self) -> None:
         self._was_chosen = False

@@ -28,13 +28,15 @@ class DetectedTerminalDialog(Record):
 
 def detect_dialog_on_screen(screen: ScreenSnapshot) -> DetectedTerminalDialog | None:
     """Return the dialog on a terminal's screen. It uses the same detection as the engine does to check an answer."""
-    offer = choices.parse_dialog(screen)
-    if offer is None:
+    parsed = choices.parse_dialog(screen)
+    if parsed is None:
         return None
-    dialog = TerminalDialogContent.from_parsed(offer)
-    unfinished = frozenset(key for key in offer.option_number_keys if offer.does_option_keep_dialog_open(int(key) - 1))
+    dialog = TerminalDialogContent.from_parsed(parsed)
+    unfinished = frozenset(
+        key for key in parsed.option_number_keys if parsed.does_option_keep_dialog_open(int(key) - 1)
+    )
     texts = read_screen_lines(screen)
-    row_of_line = _map_lines_to_screen_rows(offer.lines, texts)
+    row_of_line = _map_lines_to_screen_rows(parsed.lines, texts)
     if row_of_line:
         rows = range(min(row_of_line.values()), max(row_of_line.values()) + 1)
     else:

@@ -1,6 +1,6 @@
-"""Gives a terminal the size of its place: the pane, a tile or the full screen.
+"""Gives a terminal the size of its area: the pane, a tile or the full screen.
 
-Typing resizes it at once. Watching does so once the place has stayed the same for a moment, and only if the terminal's
+Typing resizes it at once. Watching does so once the area has stayed the same for a moment, and only if the terminal's
 own process agrees (`engine/terminals/capsule/windows.py`).
 """
 
@@ -19,12 +19,12 @@ MIN_COLUMNS = 58
 MIN_ROWS = 20
 """Watching never shrinks a terminal below this. The wake must find its input box, and a dialog must fit."""
 SETTLE_SECS = 0.2
-"""How long a place must keep its size, so that dragging its edge makes the program redraw only once."""
+"""How long an area must keep its size, so that dragging its edge makes the program redraw only once."""
 PASSING_SECS = 1.0
 """An agent that is selected for a shorter time than this was only passed in the list."""
 
 
-class _WatchedPlace(Record):
+class _SizeRequest(Record):
     """What a window has asked a watched terminal for. It asks again when any of this changes."""
 
     connection: int
@@ -32,10 +32,10 @@ class _WatchedPlace(Record):
     key_at: float
 
 
-def keep_readable(place: tuple[int, int], current: tuple[int, int]) -> tuple[int, int]:
-    """Return the (columns, rows) for a terminal of the `current` size in a place that may be too small for it."""
-    columns = max(place[0], min(current[0], MIN_COLUMNS))
-    rows = max(place[1], min(current[1], MIN_ROWS))
+def keep_readable(area: tuple[int, int], current: tuple[int, int]) -> tuple[int, int]:
+    """Return the (columns, rows) for a terminal of the `current` size in an area that may be too small for it."""
+    columns = max(area[0], min(current[0], MIN_COLUMNS))
+    rows = max(area[1], min(current[1], MIN_ROWS))
     return columns, rows
 
 
@@ -46,7 +46,7 @@ class TerminalSizer:
         self._view = view
         self._dashboard = dashboard
         self._is_passed_by = is_passed_by
-        self._watched: _WatchedPlace | None = None
+        self._watched: _SizeRequest | None = None
         self._timer: Timer | None = None
 
     @property
@@ -54,19 +54,19 @@ class TerminalSizer:
         """How a terminal tells this window from others."""
         return f"{self._dashboard.local.fleet.operator or 'a dashboard'} (window {os.getpid()})"
 
-    def fit(self, entry: AgentListEntry | None, place: tuple[int, int], *, may_be_small: bool = False) -> None:
+    def fit(self, entry: AgentListEntry | None, area: tuple[int, int], *, may_be_small: bool = False) -> None:
         """Resize the terminal of `entry`, which is None if no terminal is in sight.
 
-        With `may_be_small`, typing gives it exactly the size of its place, however small that is.
+        With `may_be_small`, typing gives it exactly the size of its area, however small that is.
         """
         view = self._view
         screen = view.current_snapshot
-        size = keep_readable(place, (screen.columns, screen.lines) if screen else (MIN_COLUMNS, MIN_ROWS))
+        size = keep_readable(area, (screen.columns, screen.lines) if screen else (MIN_COLUMNS, MIN_ROWS))
         if view.is_typing:
             self._watch(None)
-            view.resize_for_typing(place if may_be_small else size, self._window_name)
+            view.resize_for_typing(area if may_be_small else size, self._window_name)
         elif entry and view.snapshot and self._may_resize_watched(entry):
-            self._watch(_WatchedPlace(view.connection_number, size, self._dashboard.typed_at))
+            self._watch(_SizeRequest(view.connection_number, size, self._dashboard.typed_at))
         else:
             self._watch(None)
 
@@ -75,20 +75,20 @@ class TerminalSizer:
         has_dialog = entry.agent.has_open_dialog(self._dashboard.get_machine(entry).now())
         return can_type_to(self._dashboard, entry) and not has_dialog
 
-    def _watch(self, place: _WatchedPlace | None) -> None:
-        if place == self._watched:
+    def _watch(self, request: _SizeRequest | None) -> None:
+        if request == self._watched:
             return
-        self._watched = place
+        self._watched = request
         if self._timer is not None:
             self._timer.stop()
             self._timer = None
-        if place is not None:
+        if request is not None:
             passing_secs = self._view.switched_at + PASSING_SECS - monotonic() if self._is_passed_by else 0
             self._timer = self._view.set_timer(max(SETTLE_SECS, passing_secs), self._resize_watched)
 
     def _resize_watched(self) -> None:
-        place = self._watched
-        if place is None or place.connection != self._view.connection_number:
+        request = self._watched
+        if request is None or request.connection != self._view.connection_number:
             return
-        idle_secs = max(0.0, monotonic() - place.key_at) if place.key_at else None
-        self._view.resize_for_watching(place.size, self._window_name, idle_secs)
+        idle_secs = max(0.0, monotonic() - request.key_at) if request.key_at else None
+        self._view.resize_for_watching(request.size, self._window_name, idle_secs)

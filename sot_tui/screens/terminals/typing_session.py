@@ -43,7 +43,7 @@ class TerminalVisit(Record):
     in_grid: bool = False
 
 
-class TypingPlace(Record):
+class TypingArea(Record):
     """The widget in which the user types, and what its screen does on request."""
 
     screen: BaseScreen[None]
@@ -69,7 +69,7 @@ class TypingSession:
         self._machine_state = screen.machine_state
         self._dashboard = screen.machine_state.dashboard
         self._seen = seen
-        self.place: TypingPlace | None = None
+        self.area: TypingArea | None = None
         self.visit = TerminalVisit("")
         """Where the user types, or typed last."""
         self._earlier_visits: list[TerminalVisit] = []
@@ -112,27 +112,27 @@ class TypingSession:
     @property
     def has_keyboard(self) -> bool:
         """Whether keys are meant for a terminal."""
-        return self.place is not None and self.place.screen.is_active
+        return self.area is not None and self.area.screen.is_active
 
     @property
     def _entry(self) -> AgentListEntry | None:
         return self._machine_state.find_agent_list_entry(self.visit.agent)
 
-    def begin(self, place: TypingPlace, visit: TerminalVisit, *, is_switch: bool) -> None:
+    def begin(self, area: TypingArea, visit: TerminalVisit, *, is_switch: bool) -> None:
         """Start typing. `is_switch` says that the user comes from another terminal, and may not have seen this one."""
-        if self.place and self.place.view is not place.view:
+        if self.area and self.area.view is not area.view:
             self.end()
         self._record_visit(visit)
         self.end_interruption()
         self._withdraw_refusal()
-        self.place = place
+        self.area = area
         self._has_switched = is_switch
         self._is_mid_sentence = False
         self._began_at = monotonic()
         self.ignores_keys_until = 0.0
-        place.view.retry_connection()
-        place.view.is_typing = can_type_to(self._dashboard, self._entry)
-        place.view.is_input_held = lambda: bool(self.explain_held_keys())
+        area.view.retry_connection()
+        area.view.is_typing = can_type_to(self._dashboard, self._entry)
+        area.view.is_input_held = lambda: bool(self.explain_held_keys())
         self.note_entered(self._entry)
         self._report_entered_task()
 
@@ -147,9 +147,9 @@ class TypingSession:
         self.visit = visit
 
     def end(self) -> None:
-        if self.place:
-            self.place.view.is_typing = False
-            self.place = None
+        if self.area:
+            self.area.view.is_typing = False
+            self.area = None
 
     def choose_visit_to_return_to(self, *, is_at_last: bool) -> TerminalVisit | None:
         """Return the last terminal that was typed in or, if the user `is_at_last` still, the one before it.
@@ -170,10 +170,10 @@ class TypingSession:
 
     def leave_if_terminal_closed(self) -> bool:
         """Stop typing if the terminal has closed under the user's hands, and return whether it has."""
-        place = self.place
-        if place is None:
+        area = self.area
+        if area is None:
             return False
-        view = place.view
+        view = area.view
         is_usable = can_type_to(self._dashboard, self._entry) and (view.is_live or view.is_opening)
         if self._has_switched:  # the keys stay held, and an agent that comes back can have them
             if view.is_typing != is_usable:
@@ -181,7 +181,7 @@ class TypingSession:
             return False
         if not is_usable:
             self.report_closed_terminal()
-            place.leave()
+            area.leave()
         return not is_usable
 
     def report_closed_terminal(self) -> None:
@@ -220,9 +220,9 @@ class TypingSession:
     @property
     def is_waiting_for_screen(self) -> bool:
         """Whether the next key has to wait, because it is not known yet what the terminal shows."""
-        if self.place is None:
+        if self.area is None:
             return False
-        view = self.place.view
+        view = self.area.view
         return view.is_opening or (self._has_switched and view.is_live and view.snapshot is None)
 
     @property
@@ -237,11 +237,11 @@ class TypingSession:
 
     def take_key(self, key: KeyPress | str) -> None:
         """Send a key or a paste to the terminal, unless the keys are held."""
-        if self.place is None:
+        if self.area is None:
             return
         if not self.explain_held_keys():
             self._has_switched = False
-            self.place.view.send_input(self._prepare_input(key))
+            self.area.view.send_input(self._prepare_input(key))
         # An Enter that ends a sentence is no sign that the user has seen the dialog.
         elif key != _ENTER or self._is_mid_sentence or not self.release_held_keys():
             is_text = isinstance(key, str) or len(key.name) == 1
@@ -261,9 +261,9 @@ class TypingSession:
 
     def release_held_keys(self) -> bool:
         """Let the keys through to a dialog, if the user has had time to see it. Return whether they are free now."""
-        place = self.place
+        area = self.area
         is_too_soon = self._dashboard.typed_at < self._began_at + guards.PAUSE_SECS
-        if place is None or not place.view.is_typing or is_too_soon:
+        if area is None or not area.view.is_typing or is_too_soon:
             return False
         if self.explain_held_keys():
             self._has_switched = False
@@ -272,9 +272,9 @@ class TypingSession:
 
     def explain_held_keys(self) -> str:
         """Return why the keys are held, or "" if they go to the terminal."""
-        if self.place is None or not self._has_switched:
+        if self.area is None or not self._has_switched:
             return ""
-        view = self.place.view
+        view = self.area.view
         entry = self._entry
         if entry is None:
             return "that terminal has closed"
@@ -329,6 +329,6 @@ class TypingSession:
         if reason:
             hints.insert(1, (Content.styled(f" keys are ignored: {reason} ", "b reverse"), ""))
         else:
-            program = classify_terminal_program(self.place.view.row if self.place else None)
+            program = classify_terminal_program(self.area.view.row if self.area else None)
             hints.append((Content.styled(f"every other key goes to the {program}", "$faint"), ""))
         return [part for hint in hints for part in (hint, GAP)]

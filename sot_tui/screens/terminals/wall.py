@@ -23,7 +23,7 @@ from sot_tui.screens.machines.outage import format_no_waiting_agents_text
 from sot_tui.screens.terminals.grid_agents import choose_agents_for_tiles, count_candidates, list_agents_left_out
 from sot_tui.screens.terminals.grid_layout import MAX_TILES, MIN_TILES, GridArea
 from sot_tui.screens.terminals.tile import GridTile
-from sot_tui.screens.terminals.typing_session import TerminalVisit, TypingPlace, TypingSession, can_type_to
+from sot_tui.screens.terminals.typing_session import TerminalVisit, TypingArea, TypingSession, can_type_to
 from sot_tui.screens.terminals.view import TerminalView
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine, StuckLockBanner
 lazy from sot_tui.fleet.overview import AgentListEntry
@@ -117,7 +117,7 @@ class TerminalGridScreen(BaseScreen[None]):
 
     @property
     def _is_typing(self) -> bool:
-        return self._typing.place is not None and self._typing.place.screen is self
+        return self._typing.area is not None and self._typing.area.screen is self
 
     @property
     def selected_tile(self) -> GridTile:
@@ -260,8 +260,8 @@ class TerminalGridScreen(BaseScreen[None]):
         self.selected = agent
         view = self.selected_tile.view
         visit = self._describe_visit()
-        place = TypingPlace(self, view, self.action_leave, partial(self._return_to_visit, visit, is_switch=False))
-        self._typing.begin(place, visit, is_switch=is_switch)
+        area = TypingArea(self, view, self.action_leave, partial(self._return_to_visit, visit, is_switch=False))
+        self._typing.begin(area, visit, is_switch=is_switch)
         view.can_focus = True
         self.refresh_on_clock_tick()
         self.set_focus(view)

@@ -1,7 +1,7 @@
 """Decides whether a dashboard can restart now without disturbing the user or losing anything."""
 
 from sot_tui.screens.base_screen import BaseScreen
-from sot_tui.screens.upgrade.place import can_restore_screen, record_place
+from sot_tui.screens.upgrade.position import can_restore_screen, record_position
 lazy from sot_tui.screens.app import SotApp
 
 PAUSE_SECS = 5.0
@@ -26,8 +26,8 @@ def is_good_moment(app: SotApp, idle_secs: float) -> bool:
 def _get_needed_pause_secs(app: SotApp) -> float:
     if not can_restore_screen(app):
         return ABSENCE_SECS
-    place = record_place(app)
-    return WRITING_PAUSE_SECS if place.in_terminal or place.prompt_recipients else PAUSE_SECS
+    position = record_position(app)
+    return WRITING_PAUSE_SECS if position.in_terminal or position.prompt_recipients else PAUSE_SECS
 
 
 def _has_running_job(app: SotApp) -> bool:

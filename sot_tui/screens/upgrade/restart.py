@@ -1,4 +1,4 @@
-"""Closes a dashboard once a new build is installed, and puts the user back in their place in the next one.
+"""Closes a dashboard once a new build is installed, and puts the user back where they were in the next one.
 
 Keys are ignored in between, and then until the next pause in typing. Passing them on is not safe: some are lost with
 the old process, and the rest of a sentence can mean the opposite of the whole.
@@ -14,7 +14,7 @@ from sot_tui.base import about, json_values
 from sot_tui.screens.answers import guards
 from sot_tui.screens.internals.app import get_terminal_driver
 from sot_tui.screens.upgrade.pause import is_good_moment
-from sot_tui.screens.upgrade.place import UserPlace, record_place, restore_place
+from sot_tui.screens.upgrade.position import UserPosition, record_position, restore_position
 lazy from sot_tui.screens.app import SotApp
 
 _VARIABLE = "SOT_TUI_PLACE"
@@ -24,7 +24,7 @@ _POLL_SECS = 0.1
 
 async def close_for_new_build(
     app: SotApp, wait_for_new_build: Callable[[Callable[[], bool]], Awaitable[None]]
-) -> UserPlace | None:
+) -> UserPosition | None:
     """Wait for a new build and a good moment, close the app, and return where the user was.
 
     In a browser, only ask for a reload and return None: the page's connection would end with the app.
@@ -40,31 +40,31 @@ async def close_for_new_build(
         return app.is_running and driver.has_terminal and is_good_moment(app, idle_secs)
 
     await wait_for_new_build(can_close)
-    place = record_place(app)
+    position = record_position(app)
     driver.keep_raw_mode_on_exit()
     app.ignores_input = True
     app.exit()
-    return place
+    return position
 
 
-def encode_place_as_environment(place: UserPlace) -> dict[str, str]:
-    return {_VARIABLE: json.dumps(json_values.encode_value(place))}
+def encode_position_as_environment(position: UserPosition) -> dict[str, str]:
+    return {_VARIABLE: json.dumps(json_values.encode_value(position))}
 
 
-def take_place_from_environment() -> UserPlace | None:
-    """Return the place that the previous build has passed on. It is removed, so that agents do not inherit it."""
+def take_position_from_environment() -> UserPosition | None:
+    """Return the position that the previous build has passed on. It is removed, so that agents do not inherit it."""
     try:
-        return json_values.decode_stored(UserPlace, json.loads(os.environ.pop(_VARIABLE)))
+        return json_values.decode_stored(UserPosition, json.loads(os.environ.pop(_VARIABLE)))
     except KeyError, ValueError:
         return None
 
 
-async def return_to_place(app: SotApp, place: UserPlace) -> None:
-    """Restore the user's place, say what has happened, and accept input again."""
+async def return_to_position(app: SotApp, position: UserPosition) -> None:
+    """Restore the user's position, say what has happened, and accept input again."""
     notice = f"Restarted with sot-tui {about.get_package_version()}"
     try:
         # A widget's timers work only if they are started in the app's context.
-        await app.run_worker(restore_place(app, place), exit_on_error=False).wait()
+        await app.run_worker(restore_position(app, position), exit_on_error=False).wait()
         while (ignored_at := app.last_ignored_key_at) is not None and monotonic() - ignored_at < guards.PAUSE_SECS:
             app.machine_state.show_error(f"{notice}. Keys are ignored until you pause")
             await asyncio.sleep(_POLL_SECS)

@@ -7,7 +7,7 @@ from collections import Counter
 import pytest
 
 from sot_tui.base.json_values import decode_stored, encode_value
-from sot_tui.notify.phone import offers
+from sot_tui.notify.phone import button_registry
 from sot_tui.notify.phone.switch import hash_secret
 
 pytestmark = pytest.mark.daemon
@@ -17,7 +17,7 @@ class World:
     def __init__(self, seed):
         self.random = random.Random(seed)
         self.now = 0
-        self.book = offers.PushedButtonRegistry(offers.StoredButtons())
+        self.book = button_registry.PushedButtonRegistry(button_registry.StoredButtons())
         self.waiting = set()
         self.pushes = []
         self.topic = []
@@ -31,7 +31,9 @@ class World:
         self.disk = json.dumps(encode_value(self.book.to_stored("")))
 
     def restart(self):
-        self.book = offers.PushedButtonRegistry(decode_stored(offers.StoredButtons, json.loads(self.disk)))
+        self.book = button_registry.PushedButtonRegistry(
+            decode_stored(button_registry.StoredButtons, json.loads(self.disk))
+        )
 
     def ask(self):
         self.waiting.add(self.random.choice("abc"))  # the same need may come back, as after a refusal
@@ -58,7 +60,7 @@ class World:
 
     def forge(self):
         self.topic.append(
-            self.random.choice([offers.generate_secret_button_code(), "1", *map(hash_secret, self.topic)])
+            self.random.choice([button_registry.generate_secret_button_code(), "1", *map(hash_secret, self.topic)])
         )
 
     def judge(self, code):
@@ -101,4 +103,9 @@ def test_buttons_match_the_model_for_any_order_of_events_and_leave_no_need_open(
         assert world.given == world.expected, seed
         assert world.waiting <= {one[0] for one in world.pushes if one not in world.spent}, seed
         seen.update(words for _, words in world.book.notes)
-    assert seen.keys() == {offers.USED, offers.GONE, offers.EXPIRED, offers.INTERRUPTED}
+    assert seen.keys() == {
+        button_registry.USED,
+        button_registry.GONE,
+        button_registry.EXPIRED,
+        button_registry.INTERRUPTED,
+    }

@@ -26,7 +26,7 @@ from sot_tui.base.clock import format_timestamp
 from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.client import daemon_lock
 from sot_tui.comm.home import CommHome
-from sot_tui.engine.daemon.hand_over import DAEMON_START_SECS
+from sot_tui.engine.daemon.takeover import DAEMON_START_SECS
 from sot_tui.wake.prompt import WAKE_LINE
 from tests.support.control_client import hello, request
 from tests.support.e2e.terminal import Terminal

@@ -9,7 +9,7 @@ from sot_tui.engine.client import CommandOutcome, SaveDraft
 from sot_tui.screens.answers import guards
 from sot_tui.screens.upgrade import restart
 from sot_tui.screens.upgrade.pause import ABSENCE_SECS, PAUSE_SECS, WRITING_PAUSE_SECS, is_good_moment
-from sot_tui.screens.upgrade.place import UserPlace, record_place
+from sot_tui.screens.upgrade.position import UserPosition, record_position
 from tests.support.screens.scenes import open_scene, press
 from tests.terminals.screens.test_key_order import typed
 
@@ -50,20 +50,20 @@ async def test_restart_waits_until_a_draft_is_stored():
 async def test_user_is_back_in_the_same_place(keys):
     async with open_scene(AGENTS) as opened:
         await press(opened, "j", *keys)
-        place = record_place(opened.app)
+        position = record_position(opened.app)
     async with open_scene(AGENTS) as opened:
         # As in `launch.py`, the task is none of the app's.
-        await asyncio.create_task(restart.return_to_place(opened.app, place), context=Context())
-        await opened.until(lambda: record_place(opened.app).replace(prompt_draft=place.prompt_draft) == place)
-    assert place.agent == "row:web"
+        await asyncio.create_task(restart.return_to_position(opened.app, position), context=Context())
+        await opened.until(lambda: record_position(opened.app).replace(prompt_draft=position.prompt_draft) == position)
+    assert position.agent == "row:web"
 
 
 async def test_text_meant_for_a_closed_dialog_is_no_command():
     async with open_scene(AGENTS) as opened:
         await press(opened, "N")
-        place = record_place(opened.app)
+        position = record_position(opened.app)
     async with open_scene(AGENTS) as opened:
-        await restart.return_to_place(opened.app, place)
+        await restart.return_to_position(opened.app, position)
         await press(opened, "enter", "x", "y")
         assert "Nothing was typed or run" in opened.screen_text()
         assert opened.nav.is_active
@@ -76,7 +76,9 @@ async def test_sentence_begun_during_the_restart_is_ignored_to_its_end(monkeypat
         opened.app.ignores_input = True
         await press(opened, "x")
         assert opened.nav.is_active
-        returning = asyncio.create_task(restart.return_to_place(opened.app, UserPlace("row:web", in_terminal=True)))
+        returning = asyncio.create_task(
+            restart.return_to_position(opened.app, UserPosition("row:web", in_terminal=True))
+        )
         await opened.until(lambda: "ignored until you pause" in opened.screen_text())
         await press(opened, "y")
         monkeypatch.setattr(guards, "PAUSE_SECS", 0)

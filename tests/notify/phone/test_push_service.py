@@ -20,7 +20,7 @@ from sot_tui.fleet.values.requests import PendingAgentRequest
 from sot_tui.notify import decision_log, engine_pushes, quiet, settings, unhooked_needs
 from sot_tui.notify.decide import DONE, PushNotification
 from sot_tui.notify.decision_log import PushSendResult
-from sot_tui.notify.phone import offers, switch
+from sot_tui.notify.phone import button_registry, switch
 from tests.answers.request_scene import SESSION, core, show_session, show_terminals
 from tests.notify.sample_events import PERMISSION_REQUEST
 from tests.support.fake_system import JumpingClock
@@ -140,7 +140,7 @@ async def test_pushed_request_is_not_repeated_after_a_restart_and_its_button_ans
     await phone.tap("Blue")
     await phone.start()
     await phone.tap("Red")
-    assert (phone.answers, phone.bodies[1:]) == ([(2,)], [offers.USED])
+    assert (phone.answers, phone.bodies[1:]) == ([(2,)], [button_registry.USED])
     assert len(phone.listeners) == 1
     phone.removes = True
     phone.removed = []
@@ -163,7 +163,7 @@ async def test_button_does_not_answer_again_if_the_engine_crashed_while_answerin
     await phone.start(QUESTION, buttons_file=saved[0])
     await phone.tap("Blue")
     assert phone.answers == [(2,)]
-    assert offers.INTERRUPTED in phone.bodies
+    assert button_registry.INTERRUPTED in phone.bodies
 
 
 async def test_tap_waits_for_a_request_that_reappears_late_after_a_restart(phone, core):
@@ -182,7 +182,7 @@ async def test_outdated_button_answers_nothing(phone, core, since):
     if since == "switched off":
         phone.consent_file.unlink()
     elif since == "expired":
-        await core.advance(offers.BUTTON_TTL_SECS + 1)
+        await core.advance(button_registry.BUTTON_TTL_SECS + 1)
     else:
         await phone.start(consent=CONSENT.replace(trial="new"))
     await phone.tap("Blue")
@@ -210,7 +210,7 @@ async def test_yes_allows_nothing_if_the_file_has_become_a_link_out_of_the_proje
     file.symlink_to(tmp_path / "keys")
     await phone.tap("Yes")
     assert not phone.answers
-    assert offers.CHANGED in phone.bodies
+    assert button_registry.CHANGED in phone.bodies
 
 
 async def test_push_refused_by_the_server_is_retried_after_a_pause(phone, core):

@@ -8,7 +8,7 @@ import pytest
 
 from sot_tui.client.daemon_lock import DaemonLockHolder
 from sot_tui.comm.home import CommHome
-from sot_tui.engine.daemon import hand_over
+from sot_tui.engine.daemon import takeover
 from sot_tui.fleet.merges import MergeQueueEntry
 from sot_tui.fleet.planned.values import PlannedTask
 from sot_tui.fleet.status.reviews import RUNNING, AgentReview
@@ -21,7 +21,7 @@ from tests.support.fake_system import EPOCH
 from tests.support.programs import QUOTED_COMMAND
 from tests.support.simulated_engine import run_inline
 
-pytestmark = [pytest.mark.guard, pytest.mark.shorten(hand_over, POLL_SECS=1.0)]
+pytestmark = [pytest.mark.guard, pytest.mark.shorten(takeover, POLL_SECS=1.0)]
 
 ROW = RowSnapshot("api", "api", "api", "/", "claude", "ready")
 RUNNING_AGENT = Fleet(rows={"api": ROW})
@@ -42,8 +42,8 @@ def test_daemon_is_needed_if_anything_waits_for_one():
         {"reviews": {"/": AgentReview(state=RUNNING)}},
         {"merges": {"1": MergeQueueEntry("1", "row:api", "api", "wt/api", "main")}},
     ]
-    assert [fields for fields in waiting if not hand_over.is_daemon_needed_after_exit(Fleet(**fields), EPOCH)] == []
-    assert not hand_over.is_daemon_needed_after_exit(Fleet(sessions=WORKING), EPOCH)
+    assert [fields for fields in waiting if not takeover.is_daemon_needed_after_exit(Fleet(**fields), EPOCH)] == []
+    assert not takeover.is_daemon_needed_after_exit(Fleet(sessions=WORKING), EPOCH)
 
 
 @pytest.fixture
@@ -60,11 +60,11 @@ def leave(simulation, comm_home, monkeypatch):
         defaults = {"program": "sotd", "error": None, "code": None, "listens": True, "holder": DaemonLockHolder("5")}
         system = SimpleNamespace(**defaults | changes)
         started = []
-        monkeypatch.setattr(hand_over.services, "find_sotd_executable", lambda: system.program)
-        monkeypatch.setattr(hand_over.restart, "start_daemon", start_daemon)
-        monkeypatch.setattr(hand_over.endpoints, "is_engine_listening", lambda *_: system.listens)
-        monkeypatch.setattr(hand_over.daemon_lock, "read_last_lock_holder", lambda *_: system.holder)
-        handover = hand_over.DaemonHandover(CommHome(str(comm_home), clock=simulation.clock), os.environ, run_inline)
+        monkeypatch.setattr(takeover.services, "find_sotd_executable", lambda: system.program)
+        monkeypatch.setattr(takeover.restart, "start_daemon", start_daemon)
+        monkeypatch.setattr(takeover.endpoints, "is_engine_listening", lambda *_: system.listens)
+        monkeypatch.setattr(takeover.daemon_lock, "read_last_lock_holder", lambda *_: system.holder)
+        handover = takeover.DaemonTakeover(CommHome(str(comm_home), clock=simulation.clock), os.environ, run_inline)
         await handover.start_daemon_if_needed(fleet, on_leave, is_complete=is_complete)
         await handover.wait_for_daemon()
         await handover.set_agents_still_running_message(fleet)

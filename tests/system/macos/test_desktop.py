@@ -14,7 +14,7 @@ from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine import folder_changes
 from sot_tui.engine.client import KeyPress
 from sot_tui.engine.core import EngineCore
-from sot_tui.engine.daemon import hand_over
+from sot_tui.engine.daemon import takeover
 from sot_tui.engine.planned import stay_awake
 from sot_tui.engine.service_supervisor import cancel_and_wait
 from sot_tui.fleet.values.fleet import Fleet
@@ -158,7 +158,7 @@ def test_mac_needs_a_daemon_while_a_joined_agent_is_live(monkeypatch, platform, 
     now = time.time()
     agents = {agent.handle: agent.replace(last_seen=format_timestamp(now - age))}
     assert (
-        hand_over.is_daemon_needed_after_exit(Fleet(host="box", operator="you", registry_entries=agents), now)
+        takeover.is_daemon_needed_after_exit(Fleet(host="box", operator="you", registry_entries=agents), now)
         is is_needed
     )
 

@@ -80,7 +80,7 @@ def _format_pruned_worktree(way: way_back.WayBack) -> str:
 
 
 def _describe_deleted_worktree(way: way_back.WayBack) -> str:
-    broken = shared_changes.describe_broken_places(way.records.project, way.folder)
+    broken = shared_changes.describe_broken_parts(way.records.project, way.folder)
     return "\n    ".join(filter(None, (way.describe(), sanitize_line(broken, len(broken) + 1))))
 
 

@@ -11,7 +11,7 @@ from sot_tui.base.json_values import encode_value
 from sot_tui.base.program import shell_quote
 from sot_tui.base.text import sanitize_line, sanitize_lines
 from sot_tui.cli.shared.console import is_typed_at_terminal, print_result, print_stderr
-from sot_tui.cli.shared.planned import places
+from sot_tui.cli.shared.planned import locations
 from sot_tui.cli.shared.planned.connection import PlanConnection
 from sot_tui.cli.shared.planned.plan_text import print_plan
 from sot_tui.cli.shared.planned.project_question import settle_project
@@ -48,21 +48,21 @@ def plan_tasks(
     machine_name = machine.name if machine else ""
     may_ask = os.isatty(0) and not args.has_option("--yes", "--dry-run") and "--show" not in values
     with closing(PlanConnection(home, machine)) as connection:
-        place = places.find_place(home, connection, request, args, may_ask=may_ask)
-        source = _read_list(args, proposal, is_local=machine is None or place.is_sent)
+        location = locations.find_location(home, connection, request, args, may_ask=may_ask)
+        source = _read_list(args, proposal, is_local=machine is None or location.is_sent)
         fields = _build_command_fields(args, request, source, now)
-        fields["root"] = place.root
+        fields["root"] = location.root
         if proposal:
             fields["proposal"] = proposal.id
-        if place.is_sent:
+        if location.is_sent:
             connection.plan_through_own_engine()
         if "--show" in values:
             return _show_text(connection, fields, values["--show"])
-        if may_ask and not place.is_sent:
-            settle_project(connection, place.root)
+        if may_ask and not location.is_sent:
+            settle_project(connection, location.root)
         plan = connection.plan(fields, preview=True)
-        if machine and not place.is_sent:
-            more = places.warn_of_clone(home, machine.name, plan, values.get("--tasks", ""))
+        if machine and not location.is_sent:
+            more = locations.warn_of_clone(home, machine.name, plan, values.get("--tasks", ""))
             plan = plan.replace(warnings=(*plan.warnings, *more))
         will_ask = may_ask and (len(plan.tasks) > 1 or proposal is not None)
         print_plan(plan, now, machine_name, will_ask=will_ask)

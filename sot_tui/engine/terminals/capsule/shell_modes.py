@@ -30,7 +30,7 @@ class _ProcessGroup:
         self._modes: job_modes.ScreenModes | None = None
         self._leftovers: job_modes.Leftovers | None = None
 
-    def hand_over_to_job(self, grid: ScreenGrid) -> None:
+    def yield_to_job(self, grid: ScreenGrid) -> None:
         self._modes = job_modes.read_modes(grid)
 
     def take_back_from(self, job: _ProcessGroup, pending: bytes, grid: ScreenGrid) -> None:
@@ -78,7 +78,7 @@ class ShellModeKeeper:
         return output
 
     def _enter_job(self, group_id: int) -> None:
-        self._emulation.enqueue_change(self._stack[-1].hand_over_to_job)
+        self._emulation.enqueue_change(self._stack[-1].yield_to_job)
         job = self._suspended.pop(group_id, None) or _ProcessGroup(group_id)
         self._emulation.enqueue_change(job.continue_as_job)
         # In a loop, one job follows another, and the shell is never seen between them.

@@ -12,7 +12,7 @@ from sot_tui.screens.list.focus.interruption import InterruptedTypingGuard
 from sot_tui.screens.terminals import reserved_keys
 lazy from sot_tui.screens.list.focus.terminal_focus import TerminalFocusController
 lazy from sot_tui.screens.list.main_layout import AgentListScreenLayout
-lazy from sot_tui.screens.terminals.typing_session import TypingPlace
+lazy from sot_tui.screens.terminals.typing_session import TypingArea
 
 
 class _LeaveTerminalKeyPress(Record):
@@ -23,7 +23,7 @@ class _LeaveTerminalKeyPress(Record):
 
     key: KeyPress
     at: float
-    place: TypingPlace
+    area: TypingArea
 
 
 class KeyRouter:
@@ -92,11 +92,11 @@ class KeyRouter:
         ):
             # The key that left the terminal was pressed again at once, so it is meant for the agent.
             typing.first_key = reserved_key
-            last_exit.place.return_to()
-        elif reserved_key and typing.place and typing.has_keyboard:
+            last_exit.area.return_to()
+        elif reserved_key and typing.area and typing.has_keyboard:
             if not typing.explain_held_keys():
-                self._exit = _LeaveTerminalKeyPress(reserved_key, typed_at, typing.place)
-            typing.place.leave()
+                self._exit = _LeaveTerminalKeyPress(reserved_key, typed_at, typing.area)
+            typing.area.leave()
         elif reserved_key and focus.agent and self._screen.is_active:
             focus.leave_terminal()
         elif typing.has_keyboard:

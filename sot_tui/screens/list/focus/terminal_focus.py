@@ -11,7 +11,7 @@ from sot_tui.screens.base_screen import BaseScreen, Dialog
 from sot_tui.screens.list.layout import BESIDE_FROM
 from sot_tui.screens.machines.outage import format_no_waiting_agents_text
 from sot_tui.screens.terminals.grid_agents import can_show_agent_as_tile
-from sot_tui.screens.terminals.typing_session import TerminalVisit, TypingPlace, TypingSession
+from sot_tui.screens.terminals.typing_session import TerminalVisit, TypingArea, TypingSession
 lazy from sot_tui.screens.list.main_layout import AgentListScreenLayout
 lazy from sot_tui.screens.list.seen import SeenWorkTracker
 lazy from sot_tui.screens.list.selection import AgentSelection
@@ -97,10 +97,10 @@ class TerminalFocusController:
     def _begin_typing(self, agent: str, *, is_switch: bool) -> None:
         self._cockpit.is_typing = True
         visit = TerminalVisit(agent, self._cockpit.full_screen)
-        place = TypingPlace(
+        area = TypingArea(
             self._screen, self._pane.view, self.leave_terminal, partial(self._reenter, visit, self.origin)
         )
-        self.typing.begin(place, visit, is_switch=is_switch)
+        self.typing.begin(area, visit, is_switch=is_switch)
 
     def _reenter(self, visit: TerminalVisit, origin: TerminalLeaveDestination) -> None:
         self.close_screens_and_select_entry(visit.agent)

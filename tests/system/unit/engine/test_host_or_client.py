@@ -28,8 +28,8 @@ from sot_tui.engine.client import (
     SnoozeWaitingAgent,
 )
 from sot_tui.engine.daemon.foreground import stop_when_idle
-from sot_tui.engine.daemon.hand_over import DaemonHandover
 from sot_tui.engine.daemon.hosting import READ_ONLY_REQUESTED, TAKE_OVER_RETRY_SECS
+from sot_tui.engine.daemon.takeover import DaemonTakeover
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.service import Engine
 from sot_tui.engine.window.connection import EngineConnection
@@ -249,7 +249,7 @@ ROW = RowSnapshot("ws-a-1", "a", "a", "/a", "claude", "ready")
 
 @pytest.fixture(autouse=True)
 def _patient_hand_over(monkeypatch):
-    monkeypatch.setattr("sot_tui.engine.daemon.hand_over.DAEMON_START_SECS", DEADLINE_SECS)
+    monkeypatch.setattr("sot_tui.engine.daemon.takeover.DAEMON_START_SECS", DEADLINE_SECS)
 
 
 @pytest.fixture
@@ -268,7 +268,7 @@ def _daemons_end() -> Iterator[None]:
 async def left(home: CommHome, on_leave: str, rows: int) -> tuple[str, str]:
     """Begin and settle a hand-over with so many rows; return the sentence, and who has the lock."""
     pool = GrowingThreadPool("test", 2)
-    leaving = DaemonHandover(home, environ(), pool.run)
+    leaving = DaemonTakeover(home, environ(), pool.run)
     async with connect(home) as one:
         fleet = one.fleet.replace(rows={str(number): ROW for number in range(rows)})
         await leaving.start_daemon_if_needed(fleet, on_leave)
@@ -305,7 +305,7 @@ async def test_another_open_window_takes_over_on_exit_and_no_daemon_starts(comm_
             assert not first.parting_message
             await eventually(lambda: second.fleet.role is EngineRole.HOST, "it takes over")
             assert daemon_lock.read_last_lock_holder(home, environ()).process_kind == "dashboard"
-            monkeypatch.setattr(DaemonHandover, "start_daemon_if_needed", _nothing)  # its own end is another test's
+            monkeypatch.setattr(DaemonTakeover, "start_daemon_if_needed", _nothing)  # its own end is another test's
 
 
 async def _nothing(*_: object, **__: object) -> None:
@@ -327,7 +327,7 @@ async def test_exit_says_where_to_find_out_why_the_daemon_cannot_run(comm_home: 
     home = put_entries(comm_home)
     pool = GrowingThreadPool("test", 2)
     os.makedirs(paths.daemon_lock_path(environ()))
-    leaving = DaemonHandover(home, environ(), pool.run)
+    leaving = DaemonTakeover(home, environ(), pool.run)
     await leaving.start_daemon_if_needed(Fleet(rows={"a": ROW}), "always")
     await leaving.wait_for_daemon()
     pool.close()
@@ -362,7 +362,7 @@ def test_takeover_is_within_three_seconds_even_if_every_pause_runs_in_full() -> 
 async def test_exit_message_does_not_count_a_shell_as_an_agent(comm_home: Path) -> None:
     rows = {"a": ROW, "b": ROW.replace(agent="none", foreground_agent="codex"), "c": ROW.replace(agent="none")}
     home = put_entries(comm_home)
-    leaving = DaemonHandover(home, environ(), asyncio.to_thread)
+    leaving = DaemonTakeover(home, environ(), asyncio.to_thread)
     async with connect(home) as client:
         await leaving.start_daemon_if_needed(client.fleet.replace(rows=rows), "never")
     assert leaving.exit_message.startswith("Your 2 agents and 1 shell keep running")

@@ -9,7 +9,7 @@ from sot_tui.base.clock import SystemClock
 from sot_tui.client import daemon_lock
 from sot_tui.comm.home import CommHome
 from sot_tui.engine import service_supervisor
-from sot_tui.engine.daemon import foreground, hand_over
+from sot_tui.engine.daemon import foreground, takeover
 from sot_tui.engine.daemon.hosting import EngineWriteLock
 from sot_tui.engine.service import Engine
 from sot_tui.engine.window import connection, host_or_client
@@ -29,7 +29,7 @@ def home(comm_home):
 def daemons(monkeypatch):
     """Record the starts of a daemon instead of making them."""
     started = []
-    monkeypatch.setattr(hand_over.DaemonHandover, "_start_daemon", lambda _self, arguments: started.append(arguments))
+    monkeypatch.setattr(takeover.DaemonTakeover, "_start_daemon", lambda _self, arguments: started.append(arguments))
     return started
 
 
@@ -82,10 +82,10 @@ async def test_work_that_arrives_while_the_engine_stops_gets_a_daemon(home, monk
     assert daemons == [("--while-rows",)]
 
 
-@pytest.mark.shorten(hand_over, TAKE_OVER_SECS=0.1)
+@pytest.mark.shorten(takeover, TAKE_OVER_SECS=0.1)
 async def test_daemon_is_started_if_the_other_dashboard_does_not_take_over(home, monkeypatch, daemons):
     monkeypatch.setattr(host_or_client, "_can_other_dashboard_take_over", lambda _engine: True)
-    monkeypatch.setattr(hand_over, "is_daemon_needed_after_exit", lambda *_: True)
+    monkeypatch.setattr(takeover, "is_daemon_needed_after_exit", lambda *_: True)
     async with connect(home):
         pass
     assert daemons == [("--while-rows",)]

@@ -28,9 +28,9 @@ def end_of(name):
 
 @pytest.mark.parametrize("file", [one["file"] for one in INDEX if one["verdict"].startswith("dialog")])
 def test_recorded_dialog_can_be_answered_and_is_cut_only_on_a_small_screen(file):
-    offer = choices.parse_dialog(end_of(f"recordings/{file}").screen)
-    assert len(offer.option_number_keys) >= 2
-    assert offer.is_truncated == ("40x15" in file)
+    parsed = choices.parse_dialog(end_of(f"recordings/{file}").screen)
+    assert len(parsed.option_number_keys) >= 2
+    assert parsed.is_truncated == ("40x15" in file)
 
 
 @pytest.mark.parametrize(
@@ -55,15 +55,15 @@ def test_recorded_dialog_can_be_answered_and_is_cut_only_on_a_small_screen(file)
 )
 def test_chosen_answer_uses_the_key_that_the_dialog_offers(file, choice, label, key):
     moment = end_of(f"{file}.cast")
-    offer = choices.parse_dialog(moment.screen)
-    assert (offer.labels[choice], offer.next_key_to_select_option(choice), offer.is_truncated) == (label, key, False)
+    parsed = choices.parse_dialog(moment.screen)
+    assert (parsed.labels[choice], parsed.next_key_to_select_option(choice), parsed.is_truncated) == (label, key, False)
     assert moment.waiting is not None
 
 
 def test_menu_without_a_selection_needs_its_key_hint():
     menu = (RULE, " Trust this repository?", "", " ↑ No, exit", " ↓ Yes, I trust this repository", "")
-    offer = offered(*menu, " ↑/↓ to choose · esc to cancel")
-    assert (offer.kind, offer.labels, offer.focused) == ("trust", ("No, exit", "Yes, I trust this repository"), None)
+    parsed = offered(*menu, " ↑/↓ to choose · esc to cancel")
+    assert (parsed.kind, parsed.labels, parsed.focused) == ("trust", ("No, exit", "Yes, I trust this repository"), None)
     assert offered(*menu, " Which do you prefer?") is None
 
 
@@ -79,14 +79,14 @@ def test_text_above_a_command_line_that_looks_like_a_border_is_still_shown(forge
     command = ("  rm -r ~", *["  true"] * 30, f"  {forged}", "  ls", "")
     claude = offered("before", RULE, " Bash command", *command, " ❯ 1. Yes", "   2. No", "", " esc to cancel")
     codex = offered("• before", "  Would you like to run it?", *command, "› 1. Yes", "  2. No", "", dialog.APPROVAL)
-    for offer in (claude, codex):
-        assert "rm -r ~" in offer.lines[1]
-        assert offer.labels == ("Yes", "No")
+    for parsed in (claude, codex):
+        assert "rm -r ~" in parsed.lines[1]
+        assert parsed.labels == ("Yes", "No")
 
 
 def test_borderless_menu_shows_all_above_it_and_a_full_screen_counts_as_cut():
-    offer = offered("1. read", "2. change", "3. test", "", *PLAIN)
-    assert (offer.lines[-6:], offer.option_number_keys, offer.method, offer.is_truncated) == (
+    parsed = offered("1. read", "2. change", "3. test", "", *PLAIN)
+    assert (parsed.lines[-6:], parsed.option_number_keys, parsed.method, parsed.is_truncated) == (
         PLAIN,
         ("1", "2"),
         OptionSelectionMethod.NUMBER,
@@ -131,14 +131,14 @@ def test_only_the_agents_own_words_about_hidden_content_count(line, cut):
 
 def test_wrapped_option_is_one_answer():
     long = "Yes, and do not ask again for any such command in"
-    offer = offered(RULE, " Allow?", "", "   Yes", f"   {long}", "   /very/long/path", " ❯ No", "", " esc to cancel")
-    assert (offer.labels, offer.focused) == (("Yes", f"{long} /very/long/path", "No"), 2)
+    parsed = offered(RULE, " Allow?", "", "   Yes", f"   {long}", "   /very/long/path", " ❯ No", "", " esc to cancel")
+    assert (parsed.labels, parsed.focused) == (("Yes", f"{long} /very/long/path", "No"), 2)
 
 
 def test_answer_to_a_question_with_checkboxes_is_known_not_to_end_it():
     asked = ("Which? (select all that apply)", "1. [ ] Red", "2. Skip", "⇆ tab  ↑↓ select  enter toggle  esc dismiss")
-    offer = offered("before", *(f"  ┃  {line}" for line in asked))
-    assert (offer.does_option_keep_dialog_open(0), offer.does_option_keep_dialog_open(1)) == (True, False)
+    parsed = offered("before", *(f"  ┃  {line}" for line in asked))
+    assert (parsed.does_option_keep_dialog_open(0), parsed.does_option_keep_dialog_open(1)) == (True, False)
 
 
 @pytest.mark.parametrize(
@@ -160,33 +160,33 @@ def test_answer_to_a_question_with_checkboxes_is_known_not_to_end_it():
     ],
 )
 def test_recorded_dialog_has_the_right_effects_and_refusal(file, effects, refusal):
-    offer = choices.parse_dialog(end_of(f"{file}.cast").screen)
-    assert (offer.option_effects, offer.deny_option_index) == (tuple(effects.split()), refusal)
+    parsed = choices.parse_dialog(end_of(f"{file}.cast").screen)
+    assert (parsed.option_effects, parsed.deny_option_index) == (tuple(effects.split()), refusal)
 
 
 def test_reviewing_codex_hooks_grants_nothing_but_trusting_them_does():
     recording = screen_verb.read_recording(str(DATA / "dialogs/codex-tall.cast"))
-    offer = choices.parse_dialog(screen_verb.replay_recording_until(*recording, 8.7).screen)
-    assert offer.labels[0] == "Review hooks"
-    assert offer.option_effects == ("choice", "lasting", "deny")
+    parsed = choices.parse_dialog(screen_verb.replay_recording_until(*recording, 8.7).screen)
+    assert parsed.labels[0] == "Review hooks"
+    assert parsed.option_effects == ("choice", "lasting", "deny")
 
 
 def test_yes_with_unknown_conditions_needs_confirmation_and_a_remembered_no_is_not_the_refusal():
     options = ("❯ 1. Yes, and grant", "  2. Allow for this file", "  3. No, and don't ask again", "  4. No")
-    offer = offered(RULE, "Allow it?", *options)
-    assert (offer.option_effects, offer.deny_option_index) == (("lasting", "lasting", "deny", "deny"), 3)
+    parsed = offered(RULE, "Allow it?", *options)
+    assert (parsed.option_effects, parsed.deny_option_index) == (("lasting", "lasting", "deny", "deny"), 3)
 
 
 def test_codex_plan_menu_is_a_plan_whose_yes_changes_the_mode():
     options = ("› 1. Yes, implement this plan  Switch to Default", "  2. No, stay in Plan mode     Continue planning")
-    offer = offered("• Proposed Plan", "  Implement this plan?", "", *options, "", "  enter select · esc back")
-    assert (offer.kind, offer.option_effects, offer.deny_option_index) == ("plan", ("mode", "deny"), 1)
+    parsed = offered("• Proposed Plan", "  Implement this plan?", "", *options, "", "  enter select · esc back")
+    assert (parsed.kind, parsed.option_effects, parsed.deny_option_index) == ("plan", ("mode", "deny"), 1)
 
 
 def test_multi_select_that_enter_would_submit_is_ticked_with_space():
     hints = " ↑/↓ select · space toggle · enter accept · ctrl+d decline · esc to cancel"
-    offer = offered(RULE, " Which?", "", " ❯ • Red", "   • Blue", "", hints)
-    assert (offer.next_key_to_select_option(0), offer.does_option_keep_dialog_open(0), offer.deny_option_index) == (
+    parsed = offered(RULE, " Which?", "", " ❯ • Red", "   • Blue", "", hints)
+    assert (parsed.next_key_to_select_option(0), parsed.does_option_keep_dialog_open(0), parsed.deny_option_index) == (
         ("space", True),
         True,
         None,
@@ -197,8 +197,8 @@ def test_multi_select_that_enter_would_submit_is_ticked_with_space():
 def test_gemini_dialog_is_found_with_a_hint_below_its_box(hint):
     inside = ("Apply this change?", "... last 4 lines hidden (Ctrl+O t…", "", "● 1. Allow once", "  2. No")
     box = (f" ╭{'─' * 38}╮", *(f" │ {line:36} │" for line in inside), f" ╰{'─' * 38}╯")
-    offer = offered(*box, f"   {hint}")
-    assert (offer.kind, offer.labels, offer.is_truncated) == ("permission", ("Allow once", "No"), True)
+    parsed = offered(*box, f"   {hint}")
+    assert (parsed.kind, parsed.labels, parsed.is_truncated) == ("permission", ("Allow once", "No"), True)
     assert offered(*box, "   Some later output") is None
 
 
@@ -206,11 +206,11 @@ def test_gemini_dialog_is_found_with_a_hint_below_its_box(hint):
 def test_choice_in_copilots_form_is_answered_with_arrows(options, key):
     heading = (RULE, " Copilot needs information.", " Which colour?", "", " Colour:")
     hints = ("", " ↑/↓ select · enter accept · ctrl+d decline · esc cancel", RULE)
-    offer = offered(*heading, *options, "   Other (type your answer)", *hints)
-    assert offer.kind == "question"
-    assert offer.labels == ("Red", "Blue", "Other (type your answer)")
-    assert offer.next_key_to_select_option(1)[0] == key
-    assert offer.does_option_keep_dialog_open(2)
+    parsed = offered(*heading, *options, "   Other (type your answer)", *hints)
+    assert parsed.kind == "question"
+    assert parsed.labels == ("Red", "Blue", "Other (type your answer)")
+    assert parsed.next_key_to_select_option(1)[0] == key
+    assert parsed.does_option_keep_dialog_open(2)
 
 
 def test_text_field_in_copilots_form_offers_no_answers():
@@ -220,6 +220,6 @@ def test_text_field_in_copilots_form_offers_no_answers():
 
 def test_question_of_qwen_begins_at_its_tool_call_and_is_whole_on_a_full_screen():
     question = ("  ? AskUserQuestion Ask user 1 question", "   Which colour?", "   ❯ 1. Red", "     2. Blue")
-    offer = offered(*["  earlier output"] * 60, *question, "   ↑/↓: Navigate | Enter: Select | Esc: Cancel")
-    assert offer.body == ("? AskUserQuestion Ask user 1 question", " Which colour?")
-    assert not offer.is_truncated
+    parsed = offered(*["  earlier output"] * 60, *question, "   ↑/↓: Navigate | Enter: Select | Esc: Cancel")
+    assert parsed.body == ("? AskUserQuestion Ask user 1 question", " Which colour?")
+    assert not parsed.is_truncated

@@ -123,7 +123,7 @@ async def test_last_window_offers_its_agents_to_a_daemon_when_it_closes(home, mo
     async def start_daemon(_self, _fleet, on_leave, **_):
         policies.append(on_leave)
 
-    monkeypatch.setattr(host_or_client.DaemonHandover, "start_daemon_if_needed", start_daemon)
+    monkeypatch.setattr(host_or_client.DaemonTakeover, "start_daemon_if_needed", start_daemon)
     await run_window(home)
     assert set(policies) == {"rows"}
 

@@ -15,17 +15,17 @@ lazy from sot_tui.screens.base_screen import BaseScreen
 lazy from sot_tui.screens.window_state import MachineState
 
 
-class Place(Record):
+class PlanLocation(Record):
     """The machine on which a plan's tasks run, and their folder there."""
 
     machine: MachineState
     root: str
 
 
-def find_place(asked: MachineState, request: PlanTasks, plan: TaskPlan) -> Place:
+def find_location(asked: MachineState, request: PlanTasks, plan: TaskPlan) -> PlanLocation:
     """`asked` is the machine whose engine gets the request. It passes on one that names a server."""
     server = asked.dashboard.machines.get(request.machine) if request.machine and plan.tasks else None
-    return Place(server, plan.tasks[0].root) if server else Place(asked, request.root)
+    return PlanLocation(server, plan.tasks[0].root) if server else PlanLocation(asked, request.root)
 
 
 def list_servers(asked: MachineState, plan: TaskPlan) -> list[str]:
@@ -53,9 +53,9 @@ async def prepare_server(screen: BaseScreen[Any], request: PlanTasks, show_step:
     return answer is not False
 
 
-async def offer_own_settings(screen: BaseScreen[Any], request: PlanTasks, place: Place) -> None:
+async def offer_own_settings(screen: BaseScreen[Any], request: PlanTasks, location: PlanLocation) -> None:
     """Ask whether the project's copy may have the settings that the project has here."""
-    await open_project_dialog(screen, place.machine, place.root, own=await _read_own_question(screen, request))
+    await open_project_dialog(screen, location.machine, location.root, own=await _read_own_question(screen, request))
 
 
 async def _read_own_question(screen: BaseScreen[Any], request: PlanTasks) -> ProjectQuestion | None:

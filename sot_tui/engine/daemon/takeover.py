@@ -144,7 +144,7 @@ def _describe_what_stops(fleet: Fleet, now: float) -> str:
     return ""
 
 
-class DaemonHandover:
+class DaemonTakeover:
     """Starts a background daemon when a dashboard exits, and composes the exit message.
 
     The order matters. `start_daemon_if_needed` runs while the dashboard still holds the daemon lock, and

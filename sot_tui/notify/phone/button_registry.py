@@ -13,8 +13,8 @@ from sot_tui.base.records import Record
 from sot_tui.notify.phone.switch import hash_secret
 
 BUTTON_TTL_SECS = 900
-MAX_OFFERS = 300
-"""How many offers are kept, in addition to those whose need is still open."""
+MAX_PUSHES = 300
+"""How many pushes are kept, in addition to those whose need is still open."""
 MAX_TAG = 999
 MAX_TAPS = 2
 """Only this many taps per push get a response, so that repeated taps cannot use up the daily push limit."""
@@ -28,7 +28,7 @@ INTERRUPTED = "sot-tui stopped while it passed on your answer. If the agent stil
 
 @dataclass(slots=True)
 class PushWithButtonsRecord:
-    """The stored record of one push notification with answer buttons (an offer).
+    """The stored record of one push notification with answer buttons.
 
     `made` is when the push was recorded. `used` means that its buttons no longer work, and `under_way` that a tap was
     accepted and is being acted on. `taps` holds the ntfy message ids of the taps that have been handled.
@@ -65,7 +65,7 @@ class StoredButtons(Record):
 
 
 class PushedButtonRegistry:
-    """The record of pushes with answer buttons ("offers"), oldest first in `all`.
+    """The record of pushes with answer buttons, oldest first in `all`.
 
     A "need" is the key of the agent's request that a push is about, and `waiting` holds the needs that are still open.
     """
@@ -74,24 +74,24 @@ class PushedButtonRegistry:
         self.all = list(saved.offers)
         self.notes = list(saved.notes)
         """Feedback about taps that has yet to be pushed to the user, as (title, text) pairs."""
-        for offer in self.all:
+        for push in self.all:
             # The previous daemon stopped while it was acting on a tap, so the result is unknown.
-            if offer.under_way:
-                self.mark_button_tap_handled(offer, INTERRUPTED)
+            if push.under_way:
+                self.mark_button_tap_handled(push, INTERRUPTED)
 
     def to_stored(self, switch: str) -> StoredButtons:
         return StoredButtons(tuple(self.all), tuple(self.notes), switch)
 
     def get_already_pushed_request_keys(self) -> set[str]:
         """Return the keys of the agent requests that already have an active push and must not be pushed again."""
-        return {offer.need for offer in self.all if offer.stands or offer.under_way}
+        return {push.need for push in self.all if push.stands or push.under_way}
 
     def register_push_and_button_codes(
         self, need: str, title: str, numbers: Iterable[int], now: float
     ) -> tuple[PushWithButtonsRecord, list[str]]:
         """Record a new push, and return it with a random code for each button."""
         codes = {generate_secret_button_code(): number for number in numbers}
-        offer = PushWithButtonsRecord(
+        push = PushWithButtonsRecord(
             need,
             title,
             now,
@@ -100,21 +100,21 @@ class PushedButtonRegistry:
         )
         for earlier in self.all:
             if earlier.need == need and earlier.sequence and not earlier.used:  # it may have arrived: replace it
-                offer.sequence = earlier.sequence
+                push.sequence = earlier.sequence
                 earlier.sequence = ""
-        self.all.append(offer)
-        return offer, list(codes)
+        self.all.append(push)
+        return push, list(codes)
 
-    def mark_delivered(self, offer: PushWithButtonsRecord) -> None:
+    def mark_delivered(self, push: PushWithButtonsRecord) -> None:
         """Record that the server accepted a push."""
-        offer.stands = not offer.used
+        push.stands = not push.used
         for earlier in self.all:
-            if earlier is not offer and earlier.need == offer.need:
+            if earlier is not push and earlier.need == push.need:
                 earlier.awaits_confirmation = False
 
     def get_requests_awaiting_confirmation(self) -> set[str]:
         """Return the keys of the agent requests whose tapped answer still needs a confirming tap."""
-        return {offer.need for offer in self.all if offer.awaits_confirmation}
+        return {push.need for push in self.all if push.awaits_confirmation}
 
     def choose_push_reference_number(self, need: str, waiting: Container[str]) -> int:
         """Return the number that tells a request's next push apart from others, such as 7 for `#7`, or 0 for none.
@@ -123,20 +123,18 @@ class PushedButtonRegistry:
         has buttons on the phone.
         """
         others = [
-            offer
-            for offer in self.all
-            if offer.sequence and offer.answers and offer.need != need and offer.need in waiting
+            push for push in self.all if push.sequence and push.answers and push.need != need and push.need in waiting
         ]
-        last = next((offer.tag for offer in reversed(self.all) if offer.tag), 1)
+        last = next((push.tag for push in reversed(self.all) if push.tag), 1)
         return last % MAX_TAG + 1 if others or need in self.get_requests_awaiting_confirmation() else 0
 
     def list_pushes_to_remove_from_phone(self, waiting: Container[str]) -> list[PushWithButtonsRecord]:
         """Return the pushes to remove from the phone, because a button was used or the request is gone."""
-        return [offer for offer in self.all if offer.sequence and (offer.used or offer.need not in waiting)]
+        return [push for push in self.all if push.sequence and (push.used or push.need not in waiting)]
 
     def forget_oldest_pushes(self, waiting: Container[str]) -> None:
-        """Forget all but the newest `MAX_OFFERS` pushes. Keep older ones whose buttons can still be used."""
-        self.all[:-MAX_OFFERS] = [offer for offer in self.all[:-MAX_OFFERS] if offer.stands and offer.need in waiting]
+        """Forget all but the newest `MAX_PUSHES` pushes. Keep older ones whose buttons can still be used."""
+        self.all[:-MAX_PUSHES] = [push for push in self.all[:-MAX_PUSHES] if push.stands and push.need in waiting]
 
     def find_push_for_button_tap(self, message_id: str, code: str) -> PushWithButtonsRecord | None:
         """Return the push whose button was tapped.
@@ -144,13 +142,13 @@ class PushedButtonRegistry:
         Return None if the code is unknown, this tap was already handled, or the push has had `MAX_TAPS` taps.
         """
         code_hash = hash_secret(code)
-        match = next((offer for offer in self.all if code_hash in offer.answers), None)
+        match = next((push for push in self.all if code_hash in push.answers), None)
         if match is None or message_id in match.taps or len(match.taps) >= MAX_TAPS:
             return None
         return match
 
     def accept_button_tap(
-        self, offer: PushWithButtonsRecord, message_id: str, waiting: Container[str], now: float
+        self, push: PushWithButtonsRecord, message_id: str, waiting: Container[str], now: float
     ) -> str:
         """Mark a push's buttons as used. Return "" if the tap is accepted, or else the reason why it is not.
 
@@ -158,35 +156,35 @@ class PushedButtonRegistry:
         tap, the caller must act on it and then call `mark_button_tap_handled`.
         """
         # The clock may have been set back, so a time far in the future also counts as expired.
-        is_fresh = abs(now - offer.made) <= BUTTON_TTL_SECS
-        if offer.used:
+        is_fresh = abs(now - push.made) <= BUTTON_TTL_SECS
+        if push.used:
             reason = USED
-        elif offer.need not in waiting:
+        elif push.need not in waiting:
             reason = GONE
         elif is_fresh:
             reason = ""
         else:
             reason = EXPIRED
-        offer.taps += (message_id,)
+        push.taps += (message_id,)
         if reason:
-            offer.used = True
-            offer.stands = False
+            push.used = True
+            push.stands = False
         else:
             # A request is answered once, so the buttons of its other pushes stop working too.
             for related in self.all:
-                if related.need == offer.need:
+                if related.need == push.need:
                     related.used = True
                     related.stands = False
                     related.awaits_confirmation = False
-        self.mark_button_tap_handled(offer, reason)
-        offer.under_way = not reason
+        self.mark_button_tap_handled(push, reason)
+        push.under_way = not reason
         return reason
 
-    def mark_button_tap_handled(self, offer: PushWithButtonsRecord, note: str) -> None:
+    def mark_button_tap_handled(self, push: PushWithButtonsRecord, note: str) -> None:
         """Record that a button tap has been handled. A non-empty `note` is queued as feedback for the user's phone."""
-        offer.under_way = False
+        push.under_way = False
         if note:
-            self.notes.append((offer.title, note))
+            self.notes.append((push.title, note))
 
 
 def generate_secret_button_code() -> str:

@@ -6,7 +6,7 @@ import pytest
 
 from sot_tui.comm.home import CommHome
 from sot_tui.fleet.values.requests import PendingAgentRequest
-from sot_tui.notify.phone import buttons, offers, risk, switch
+from sot_tui.notify.phone import button_registry, buttons, risk, switch
 from sot_tui.notify.phone.listener import PhoneTapListener
 from sot_tui.notify.settings import PushTarget
 
@@ -40,14 +40,14 @@ def test_consent_no_longer_counts_after_the_topic_changes(tmp_path):
 
 
 def test_accepted_tap_uses_up_every_button_for_that_request():
-    registry = offers.PushedButtonRegistry(offers.StoredButtons())
+    registry = button_registry.PushedButtonRegistry(button_registry.StoredButtons())
     (first, (code,)), (second, _) = (registry.register_push_and_button_codes("need", "", [1], 0.0) for _ in range(2))
     assert (first.sequence, bool(second.sequence)) == ("", True), "a repeated push replaces the first on the phone"
     assert registry.choose_push_reference_number("other", {"need"}), "a second request's buttons get a number"
     assert registry.accept_button_tap(second, "tap1", {"need"}, 0.0) == ""
     assert registry.get_already_pushed_request_keys() == {"need"}
-    for number in range(offers.MAX_TAPS):
-        assert registry.accept_button_tap(first, str(number), {"need"}, 0.0) == offers.USED
+    for number in range(button_registry.MAX_TAPS):
+        assert registry.accept_button_tap(first, str(number), {"need"}, 0.0) == button_registry.USED
     assert registry.find_push_for_button_tap("another", code) is None
     registry.mark_button_tap_handled(second, "")
     registry.mark_delivered(second)
@@ -55,8 +55,8 @@ def test_accepted_tap_uses_up_every_button_for_that_request():
 
 
 def test_old_push_is_not_forgotten_while_its_request_is_open(monkeypatch):
-    monkeypatch.setattr(offers, "MAX_OFFERS", 1)
-    registry = offers.PushedButtonRegistry(offers.StoredButtons())
+    monkeypatch.setattr(button_registry, "MAX_PUSHES", 1)
+    registry = button_registry.PushedButtonRegistry(button_registry.StoredButtons())
     for need in ("open", "gone", "new"):
         registry.mark_delivered(registry.register_push_and_button_codes(need, "", [1], 0.0)[0])
     registry.forget_oldest_pushes({"open"})

@@ -14,7 +14,7 @@ _LOAD_SECS = 10.0
 _POLL_SECS = 0.05
 
 
-class UserPlace(Record):
+class UserPosition(Record):
     """One build writes this and the next reads it, so every field needs a default."""
 
     agent: str = ""
@@ -36,7 +36,7 @@ class UserPlace(Record):
 
 
 def can_restore_screen(app: SotApp) -> bool:
-    """Return whether a `UserPlace` holds all that the user has open."""
+    """Return whether a `UserPosition` holds all that the user has open."""
     nav = app.nav
     if not nav.is_active:
         return len(app.screen_stack) == 2 and _is_in_grid(app)
@@ -48,9 +48,9 @@ def _is_in_grid(app: SotApp) -> bool:
     return app.nav.terminal.context_of_list_or_grid is KeyContext.WALL
 
 
-def record_place(app: SotApp) -> UserPlace:
+def record_position(app: SotApp) -> UserPosition:
     nav = app.nav
-    place = UserPlace(
+    position = UserPosition(
         agent=nav.selection.identity,
         tiles=tuple(nav.terminal.tiles),
         marked=tuple(app.dashboard.marked),
@@ -59,52 +59,54 @@ def record_place(app: SotApp) -> UserPlace:
     )
     if nav.is_typing_into_agent_terminal:
         visit = nav.terminal.typing.visit
-        return place.replace(agent=visit.agent, in_terminal=True, full_screen=visit.full_screen, pair=visit.pair)
+        return position.replace(agent=visit.agent, in_terminal=True, full_screen=visit.full_screen, pair=visit.pair)
     if not can_restore_screen(app) or nav.terminal.typing.is_interrupted:
-        return place
+        return position
     if draft := nav.prompt_bar.draft_being_edited:
-        return place.replace(prompt_recipients=draft.recipients, prompt_draft=draft.id_shared_across_dashboards)
-    return place.replace(in_list=nav.list_has_focus())
+        return position.replace(prompt_recipients=draft.recipients, prompt_draft=draft.id_shared_across_dashboards)
+    return position.replace(in_list=nav.list_has_focus())
 
 
-async def restore_place(app: SotApp, place: UserPlace) -> None:
-    """Go back to a place. If keys would then mean something else than before, they are held until the user looks."""
+async def restore_position(app: SotApp, position: UserPosition) -> None:
+    """Go back to a position. If keys would then mean something else than before, they are held until the user looks."""
     with suppress(TimeoutError):
         async with asyncio.timeout(_LOAD_SECS):
             await app.dashboard.drafts.load_stored_drafts()
-            while not _is_loaded(app, place):  # noqa: ASYNC110  (any machine's fleet may bring the agent)
+            while not _is_loaded(app, position):  # noqa: ASYNC110  (any machine's fleet may bring the agent)
                 await asyncio.sleep(_POLL_SECS)
     nav = app.nav
-    nav.terminal.tiles = list(place.tiles)
-    app.dashboard.marked.update(place.marked)
-    if place.filter_text:
-        nav.selection.filter.toggle_filter_text(place.filter_text)
-    nav.go_to(place.agent)
-    if not _is_loaded(app, place):
+    nav.terminal.tiles = list(position.tiles)
+    app.dashboard.marked.update(position.marked)
+    if position.filter_text:
+        nav.selection.filter.toggle_filter_text(position.filter_text)
+    nav.go_to(position.agent)
+    if not _is_loaded(app, position):
         nav.terminal.typing.interrupt(is_mid_word=True)
-    elif place.in_terminal:
-        nav.terminal.return_to_visit(TerminalVisit(place.agent, place.full_screen, place.pair, place.in_grid))
-    elif place.prompt_recipients:
-        await _reopen_prompt(app, place)
+    elif position.in_terminal:
+        nav.terminal.return_to_visit(
+            TerminalVisit(position.agent, position.full_screen, position.pair, position.in_grid)
+        )
+    elif position.prompt_recipients:
+        await _reopen_prompt(app, position)
     else:
-        if place.in_grid:
+        if position.in_grid:
             nav.terminal.open_terminal_grid()
-        if not place.in_list:
+        if not position.in_list:
             nav.terminal.typing.interrupt(is_mid_word=True)
 
 
-def _is_loaded(app: SotApp, place: UserPlace) -> bool:
+def _is_loaded(app: SotApp, position: UserPosition) -> bool:
     state = app.machine_state
-    entry = state.find_agent_list_entry(place.agent)
-    if place.in_terminal:
+    entry = state.find_agent_list_entry(position.agent)
+    if position.in_terminal:
         return can_type_to(app.dashboard, entry)
-    if place.prompt_recipients:
-        return all(find_recipient_entry(state, recipient) for recipient in place.prompt_recipients)
-    return entry is not None or not place.agent
+    if position.prompt_recipients:
+        return all(find_recipient_entry(state, recipient) for recipient in position.prompt_recipients)
+    return entry is not None or not position.agent
 
 
-async def _reopen_prompt(app: SotApp, place: UserPlace) -> None:
+async def _reopen_prompt(app: SotApp, position: UserPosition) -> None:
     state = app.machine_state
-    entries = (find_recipient_entry(state, recipient) for recipient in place.prompt_recipients)
-    draft = app.dashboard.drafts.get(place.prompt_draft) or get_prompt_draft(state, filter(None, entries))
+    entries = (find_recipient_entry(state, recipient) for recipient in position.prompt_recipients)
+    draft = app.dashboard.drafts.get(position.prompt_draft) or get_prompt_draft(state, filter(None, entries))
     await app.nav.prompt_bar.open(draft)

@@ -19,34 +19,34 @@ lazy from sot_tui.fleet.planned.warnings.values import PlanWarning
 lazy from sot_tui.spawn.spawning import SpawnRequest
 
 
-class Place(Record):
+class SpawnLocation(Record):
     root: str
     """The folder that the request names. For a project that is sent, it is the one here."""
     is_sent: bool = False
 
 
-def find_place(
+def find_location(
     home: CommHome, connection: PlanConnection, request: SpawnRequest, args: ParsedArgs, *, may_ask: bool
-) -> Place:
+) -> SpawnLocation:
     """A machine without a folder gets the current project, and one's copy stands for that project. Raises SotError."""
     session = connection.engine
     if not isinstance(session, RemoteDaemonConnection):
-        return Place(os.path.abspath(request.folder))
+        return SpawnLocation(os.path.abspath(request.folder))
     machine = session.machine.name
     root = session_identity.get_working_folder()
     if request.folder:
         there, _ = remote_spawn.resolve_remote_folder_and_args(session, request)
         own = links.find_own_folder(os.environ, machine, there)
         if own is None:
-            return Place(there)
+            return SpawnLocation(there)
         root = own
     if args.has_option("--dry-run", "--show"):
-        return Place(root, is_sent=True)
+        return SpawnLocation(root, is_sent=True)
     try:
         _prepare_copy(home, connection, root, machine, may_ask=may_ask)
     except OSError as error:
         raise RefusedError(describe_error(error)) from error
-    return Place(root, is_sent=True)
+    return SpawnLocation(root, is_sent=True)
 
 
 def _prepare_copy(home: CommHome, connection: PlanConnection, root: str, machine: str, *, may_ask: bool) -> None:
