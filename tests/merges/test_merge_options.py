@@ -8,9 +8,10 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.cli.commands.worktree import merge, merge_fleet, merge_selection, merge_undo
 from sot_tui.client.machines.ssh import TERMINAL_VARIABLE
 from sot_tui.comm import registry
+from sot_tui.fleet import labels
 from sot_tui.fleet.values.engine import ServiceFailure
 from sot_tui.git.checks.results import CheckState, WorkCheck
-from sot_tui.git.merges import landing, planning, records, undo
+from sot_tui.git.merges import landing, order, planning, records, undo
 from sot_tui.git.merges.context import MergeResult
 from sot_tui.git.merges.pending.expectation import LandingForecast
 from sot_tui.git.working_copy import approval
@@ -49,7 +50,7 @@ class MergeCommand:
             (merge.user_check, "explain_why_caller_is_not_user", lambda *_: self.not_user),
             (merge_fleet, "read_fleet", lambda *_, **__: self.fleet),
             (merge.pull_request, "run_pull_request_flow_if_needed", lambda *_: None),
-            (merge.order.LandingForecaster, "forecast", lambda *_: {}),
+            (order.LandingForecaster, "forecast", lambda *_: {}),
             (planning, "plan_merge", self._plan),
             (landing, "land_tasks", lambda *args: self._act("land", *args)),
             (landing, "rehearse_tasks", lambda *args, run_commands: self._act(f"rehearse {run_commands}", *args)),
@@ -141,8 +142,8 @@ def test_agent_is_refused_before_anything_is_planned(command, monkeypatch, line)
 def test_uncommitted_files_are_left_out_unless_asked_for(repo, command):
     command.plans[str(repo.a)] = command.plans[str(repo.a)].replace(uncommitted_files=(FORGED,))
     command.run("@a")
-    ((_, options, _),) = command.tasks
-    assert options.commit_message == ""
+    (task,) = command.tasks
+    assert task.options.commit_message == ""
     assert "\nsot-tui merge: f" not in command.text
 
 
@@ -198,14 +199,14 @@ def test_merging_passed_work_gives_no_other_advice_if_the_tasks_are_on_a_server(
 
 
 def test_plan_and_result_call_a_task_by_its_title_and_its_branch(repo, command, monkeypatch):
-    monkeypatch.setattr(merge.labels, "_find_title", lambda agent: "Round tax" if agent.address == "a" else "")
+    monkeypatch.setattr(labels, "_find_title", lambda agent: "Round tax" if agent.address == "a" else "")
     command.result = MergeResult(ok=True, message="Merged wt/a into main")
     command.run("@a")
     assert "Merge “Round tax” (wt/a) into main" in command.text
     assert "Merged “Round tax” (wt/a) into main" in command.text
     command.result = MergeResult(ok=False, message="The check failed")
     forecast = LandingForecast(conflicts=("tax.py",), conflicts_with=(str(repo.b),))
-    monkeypatch.setattr(merge.order.LandingForecaster, "forecast", lambda _, folders: dict.fromkeys(folders, forecast))
+    monkeypatch.setattr(order.LandingForecaster, "forecast", lambda _, folders: dict.fromkeys(folders, forecast))
     command.run("@a @b")
     assert "“Round tax” (wt/a) conflicts with wt/b in tax.py" in command.text
     assert "“Round tax” (wt/a): The check failed" in command.text
@@ -217,5 +218,5 @@ def test_commit_option_also_holds_for_an_agent_that_is_merged_beside_a_combined_
     monkeypatch.setattr(merge.combined_request, "goes_together", lambda agent, _: agent.address == "a")
     monkeypatch.setattr(merge.combined_request, "plan_requests", lambda _: [])
     assert command.run("@a @b --commit-message Notes") == (0, "land", "land")
-    ((_, options, _),) = command.tasks
-    assert options.commit_message == "Notes"
+    (task,) = command.tasks
+    assert task.options.commit_message == "Notes"

@@ -1,9 +1,10 @@
-"""Puts the tasks of a landing in order, and forecasts which of them land together. No ref or file changes."""
+"""Plans the tasks of a landing, puts them in order, and forecasts which land together. No branch or file changes."""
 
 import os
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
+lazy from concurrent.futures import ThreadPoolExecutor
 
-from sot_tui.base.errors import SotError, describe_error
+from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.records import Record
 from sot_tui.git import repos, worktrees
 from sot_tui.git.branches import stacked
@@ -12,6 +13,36 @@ from sot_tui.git.merges import dry_run, inspection, planning, wording
 from sot_tui.git.merges.context import MergeFailureReason
 from sot_tui.git.merges.pending.expectation import LandingForecast
 lazy from sot_tui.git.merges.plan import MergeOptions, MergePlan
+
+
+class SameBranchError(RefusedError):
+    """An earlier task of the landing works in the same checkout."""
+
+
+def plan_landing[Task](
+    tasks: Sequence[Task], plan_task: Callable[[Task], MergePlan], get_name: Callable[[Task], str] | None = None
+) -> tuple[list[tuple[Task, MergePlan]], list[tuple[Task, SotError]]]:
+    """Plan the tasks in parallel. Return those with a plan in landing order, and the others with their errors.
+
+    With `get_name`, only the first task of each checkout is planned, and the errors of the others name it.
+    """
+    with ThreadPoolExecutor(planning.PLANNING_THREADS) as pool:
+        futures = [pool.submit(plan_task, task) for task in tasks]
+    planned: list[tuple[Task, MergePlan]] = []
+    refused: list[tuple[Task, SotError]] = []
+    for task, future in zip(tasks, futures, strict=True):
+        try:
+            plan = future.result()
+        except SotError as error:
+            refused.append((task, error))
+            continue
+        twins = [other for other, other_plan in planned if other_plan.source.path == plan.source.path]
+        if twins and get_name:
+            refused.append((task, SameBranchError(f"It works on the same branch as {get_name(twins[0])}")))
+        else:
+            planned.append((task, plan))
+    ordered = order_plans([plan for _, plan in planned])
+    return [(planned[position][0], plan) for position, plan in ordered.items()], refused
 
 
 def order_plans(plans: Sequence[MergePlan]) -> dict[int, MergePlan]:

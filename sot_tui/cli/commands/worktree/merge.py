@@ -6,7 +6,6 @@ It needs a daemon only to stop a running agent, or to resume one after an undo.
 import os
 from collections.abc import Iterable
 from functools import partial
-lazy from concurrent.futures import ThreadPoolExecutor
 
 from sot_tui.agents.channels.commit_note import send_commit_notes
 from sot_tui.base import options
@@ -18,6 +17,7 @@ from sot_tui.cli.commands.worktree.confirming import Confirmation
 from sot_tui.cli.commands.worktree.landing_notice import showing_as_landing
 from sot_tui.cli.commands.worktree.merge_fleet import list_running_agents_and_shells, read_fleet_or_raise
 from sot_tui.cli.commands.worktree.merge_plan_text import PlannedMerge, collect_titles_by_branch, print_merge_plans
+from sot_tui.cli.commands.worktree.merge_planning import MergePlanner
 from sot_tui.cli.commands.worktree.merge_selection import ProjectTasks
 from sot_tui.cli.commands.worktree.merge_undo import UndoCommand
 from sot_tui.cli.commands.worktree.merge_usage import NO_AGENT_HINT, SELECTING_OPTIONS, find_usage_error
@@ -26,25 +26,15 @@ from sot_tui.cli.shared.caller import identify_caller
 from sot_tui.cli.shared.command_output import CommandOutputForwarder, print_missing_settings
 from sot_tui.cli.shared.console import print_result, print_stderr, report_failure, report_usage_error
 from sot_tui.comm.home import CommHome, get_current_comm_home
-from sot_tui.fleet import labels, occupants
-from sot_tui.fleet.checks.merge_warnings import list_merge_warnings
-from sot_tui.fleet.checks.turn_end import get_headline
-from sot_tui.fleet.planned.commit_subject import make_task_subject
-from sot_tui.fleet.planned.task_folders import read_task_folders
 from sot_tui.fleet.queries.agent_names import UnknownAgentError
 from sot_tui.fleet.queries.branch_titles import add_titles_to_branches
 from sot_tui.fleet.queries.checkout_agents import list_authors
 from sot_tui.fleet.queries.combined_requests import list_tasks_of_update
-from sot_tui.fleet.roster import get_roster
-from sot_tui.git import runner
-from sot_tui.git.merges import landing, messages, order, plan as plans, planning, wording
+from sot_tui.git.merges import landing, plan as plans, wording
 from sot_tui.git.merges.context import MergeContext, MergeFailureReason, MergeResult, MergeStage
-from sot_tui.git.merges.upstream import UpstreamFetcher
 from sot_tui.git.pulls.combined import sending
 from sot_tui.git.pulls.combined.plan import explain_unseen_work
-from sot_tui.git.remove_worktree import RemovalConsent
 from sot_tui.git.worktrees import join_names_with_limit
-from sot_tui.history.work_in_log import find_editors, read_reported_result
 from sot_tui.identity import session_identity, user_check
 from sot_tui.spawn import despawning, spawning
 lazy from sot_tui.cli.commands.machines.server_merge import merge_on_machine
@@ -106,7 +96,6 @@ With --yes or without a terminal, it stops at a set-up, check or teardown comman
 _PREFIX = "sot-tui merge:"
 _ONLY_THE_USER = "only the user may merge, push or undo, in the dashboard or in a terminal that sot-tui did not start"
 _MAX_TITLES_IN_QUESTION = 3
-_MAX_EDITED_FILES = 30
 
 
 def main(argv: list[str], on: RemoteMachine | None = None, *, undoes_only: str = "") -> int:
@@ -161,11 +150,7 @@ class _MergeCommand:
         self._fleet = read_fleet_or_raise(home, is_brief=False)
         if args.has_option("--accepted"):  # a task's phase also depends on what git says of its folder
             self._fleet = work_status.with_git_statuses(self._fleet)
-        self._fetcher = UpstreamFetcher()
-        self._committing: set[str] = set()
-        """The agents whose uncommitted files are committed first."""
-        self._carried: set[str] = set()
-        """The agents that were not named, but whose pull request is being updated."""
+        self._planner = MergePlanner(home, self._fleet, args)
         self._titles: dict[str, str] = {}
         """The titles of the tasks that were planned last, by branch."""
         self._output_forwarder = CommandOutputForwarder()
@@ -190,7 +175,7 @@ class _MergeCommand:
         if together:
             # An update of a combined request can include tasks that were not named. Their files are not committed.
             tasks = list_tasks_of_update(self._fleet, together, self._home.clock.now())
-            self._carried = {agent.id for agent in tasks} - {agent.id for agent in together}
+            self._planner.carried = {agent.id for agent in tasks} - {agent.id for agent in together}
             codes.append(self._land(tasks, for_request=True))
         self._warn_of_conflicts_between_requests(list(others))
         to_merge_locally = []
@@ -217,7 +202,7 @@ class _MergeCommand:
             combined_request.warn_of_conflicts_between(self._home, with_own_request, into)
 
     def _select_agents(self) -> tuple[dict[str, AgentView], int]:
-        """Return the agents to merge, by their folders, with the exit code so far, and set `_committing`.
+        """Return the agents to merge, by their folders, with the exit code so far, and note whose files to commit.
 
         Agents whose combined pull request is over are left out. So are those that were not named and whose
         work is in a pull request already.
@@ -229,10 +214,10 @@ class _MergeCommand:
             passed, accepted = ProjectTasks(self._home, self._fleet, self._args).select(named)
         agents = {agent_lookup.require_local_agent_folder(agent): agent for agent in (*named, *accepted, *passed)}
         if self._args.has_option("--commit", "--commit-message"):
-            self._committing = {agent.id for agent in agents.values()}
+            self._planner.committing = {agent.id for agent in agents.values()}
         else:
             # Work that passed its check with uncommitted files is merged as it passed.
-            self._committing = {agent.id for agent in passed}
+            self._planner.committing = {agent.id for agent in passed}
         ended = {}
         if not self._args.has_option("--dry-run"):
             ended = combined_request.follow_requests_of(self._context, agents)
@@ -250,10 +235,10 @@ class _MergeCommand:
         merges, planning_code = self._plan_merges(agents, for_request=for_request)
         requests = combined_request.plan_requests(merges) if for_request else []
         if self._confirmation.is_plan_read_first and any(merge.can_start for merge in merges):
-            merges = [self._propose_report_as_message(merge) for merge in merges]
+            merges = [self._planner.propose_report_as_message(merge) for merge in merges]
         self._print_plans(merges, [fact for request in requests for fact in request.facts])
         self._return_changed_tasks(merges)
-        unseen = (explain_unseen_work(merge.plan) for merge in merges if merge.agent.id in self._carried)
+        unseen = (explain_unseen_work(merge.plan) for merge in merges if merge.agent.id in self._planner.carried)
         blocker = next(filter(None, (*(request.blocker for request in requests), *unseen)), None)
         if blocker:
             return report_failure(f"{_PREFIX} {blocker}")
@@ -275,14 +260,6 @@ class _MergeCommand:
         if self._args.has_option("--ask-agent") and not self._args.has_option("--dry-run"):
             self._send_back([(merge, result) for merge, result in outcomes if result.fix_prompt or result.follows])
         return max(codes)
-
-    def _propose_report_as_message(self, merge: PlannedMerge) -> PlannedMerge:
-        """Return the merge with the agent's report as the subject for its uncommitted files, if that is possible."""
-        if not merge.options.commit_message or self._args.has_option("--commit-message"):
-            return merge
-        report = read_reported_result(self._home, os.environ, merge.agent)
-        subject = messages.suggest_subject_from_report(merge.plan, report)
-        return merge.replace(options=merge.options.replace(commit_message=subject)) if subject else merge
 
     def _return_changed_tasks(self, merges: list[PlannedMerge]) -> None:
         if self._args.has_option("--dry-run"):
@@ -337,33 +314,19 @@ class _MergeCommand:
 
         An agent that cannot be merged is reported and left out.
         """
-        with ThreadPoolExecutor(planning.PLANNING_THREADS) as pool:
-            futures = [pool.submit(self._plan_merge, agent, for_request=for_request) for agent in agents]
+        merges, errors = self._planner.plan_merges(agents, for_request=for_request)
         code = 0
-        merges = []
-        for future in futures:
-            try:
-                merges.append(future.result())
-            except RefusedError as error:
-                code = report_failure(f"{_PREFIX} {error.message}")
-        ordered = order.order_plans([merge.plan for merge in merges])
-        merges = [merges[position].replace(plan=plan) for position, plan in ordered.items()]
+        for error in errors:
+            if not isinstance(error, RefusedError):
+                raise error
+            code = report_failure(f"{_PREFIX} {error.message}")
         self._titles = collect_titles_by_branch(self._fleet, merges)
         if for_request or self._args.has_option(*SELECTING_OPTIONS):
-            for merge, reason in self._find_followers_left_behind(merges):
+            for merge, reason in self._planner.find_followers_left_behind(merges):
                 message = self._name_tasks_in(f"{merge.plan.source.branch}: {reason}")
                 code = report_failure(f"{_PREFIX} {message}")
                 merges.remove(merge)
         return merges, code
-
-    def _find_followers_left_behind(self, merges: list[PlannedMerge]) -> list[tuple[PlannedMerge, str]]:
-        """Return the tasks that would only be merged into a task that is not among `merges`, each with that reason."""
-        # Merging into another task's branch is fine if the user has asked for it, by naming the agent or the target.
-        is_target_implied = self._args.has_option(*SELECTING_OPTIONS) and not self._args.has_option("--into")
-        task_folders = read_task_folders(self._home, os.environ, self._fleet) if is_target_implied else {}
-        all_plans = [merge.plan for merge in merges]
-        followers = (merge for merge in merges if order.is_left_behind(merge.plan, all_plans, task_folders))
-        return [(merge, order.describe_missing_base(merge.plan, task_folders)) for merge in followers]
 
     def _name_tasks_in(self, text: str) -> str:
         return add_titles_to_branches(text, self._titles)
@@ -385,71 +348,6 @@ class _MergeCommand:
                 return pull_request.run_pull_request_flow_if_needed(self._context, owner, self._args)
         except RefusedError as error:
             return report_failure(f"{_PREFIX} {error.message}")
-
-    def _plan_merge(self, agent: AgentView, *, for_request: bool) -> PlannedMerge:
-        """Plan one agent's merge, and choose its method and messages from the options. Raises RefusedError."""
-        args = self._args
-        folder = agent_lookup.require_local_agent_folder(agent)
-        lost_folder.refuse_agent(agent)
-        clean = not args.has_option("--keep")
-        present = occupants.list_agent_folders_and_activity(
-            self._fleet, self._home.clock.now(), labels.get_display_names_by_key(self._fleet)
-        )
-        teardown = runner.read_git_or_empty(folder, "config", "sot-tui.teardown").strip()
-        consent = RemovalConsent(teardown=teardown)
-        into = args.values_by_option_name.get("--into", "")
-        plan = planning.plan_merge(
-            self._home,
-            folder,
-            present,
-            into,
-            clean=clean,
-            consent=consent,
-            fetcher=self._fetcher,
-            for_request=for_request,
-        )
-        choices = self._choose_merge_options(agent, plan)
-        if for_request:
-            # In a combined pull request each task is one commit, and `--message` is the text of the request instead.
-            choices = choices.replace(method=plans.SQUASH, message="", agent_folder=folder)
-        plan = planning.foresee_refusals(plan, present, may_commit=bool(choices.commit_message))
-        warnings = list_merge_warnings(self._fleet, agent, self._home.clock.now())
-        headline = get_headline(agent, self._home.clock.now())
-        return PlannedMerge(agent, plan, choices, ". ".join(warnings), headline, self._list_edits_by_agent(plan))
-
-    def _list_edits_by_agent(self, plan: plans.MergePlan) -> tuple[str, ...]:
-        """Say which of a main checkout's uncommitted files each of its agents is known to have edited."""
-        if not plan.is_main_checkout:
-            return ()
-        uncommitted = (*plan.uncommitted_files, *plan.unchosen_files)
-        editors = find_editors(self._home, os.environ, self._fleet, plan.source.path, uncommitted)
-        lines = []
-        for agent in get_roster(self._fleet).listed:
-            names = sorted(name for name, ids in editors.items() if agent.id in ids)
-            if names:
-                files = join_names_with_limit(names, _MAX_EDITED_FILES)
-                lines.append(f"{labels.display_name(self._fleet, agent)}: {files}")
-        return tuple(lines)
-
-    def _choose_merge_options(self, agent: AgentView, plan: plans.MergePlan) -> plans.MergeOptions:
-        """Return what the command line asks for, with the plan's defaults for the method and the commit message."""
-        args = self._args
-        subject = make_task_subject(agent)
-        commit_message = ""
-        is_committed = agent.id in self._committing or plan.clearance.is_accepted
-        if plan.uncommitted_files and is_committed and agent.id not in self._carried:
-            suggested = messages.suggest_commit_subject(plan, subject)
-            commit_message = args.values_by_option_name.get("--commit-message", suggested).strip()
-        method = next((name for name in plans.METHODS if args.has_option(f"--{name}")), plan.default_method)
-        return plans.MergeOptions(
-            method=method,
-            clean=not args.has_option("--keep"),
-            check=not args.has_option("--no-check"),
-            message=args.values_by_option_name.get("--message", "").strip(),
-            commit_message=commit_message,
-            hooks=not args.has_option("--no-verify"),
-            subject=subject,
-        )
 
     def _print_plans(self, merges: list[PlannedMerge], request_facts: list[tuple[str, str]]) -> None:
         print_merge_plans(merges, request_facts, self._titles, in_full=self._args.has_option("--dry-run"))
