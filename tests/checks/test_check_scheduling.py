@@ -50,7 +50,7 @@ pytestmark = [pytest.mark.guard, pytest.mark.shorten(jobs, _MERGE_POLL_SECS=0.01
 
 async def test_finished_turn_is_checked_once_in_the_environment_of_its_agent(checks):
     assert [await checks.show(), await checks.tick(), await checks.finish(PASSED)] == [CHECKING, CHECKING, PASSED]
-    assert [(run.environ, run.task["reuse_pass"]) for run in checks.runs] == [({"FROM": "the agent's start"}, True)]
+    assert [(run.environ, run.task.reuse_pass) for run in checks.runs] == [({"FROM": "the agent's start"}, True)]
 
 
 async def end_turn_before_its_log_is_read(checks, **log):
@@ -112,7 +112,7 @@ async def test_check_runs_only_if_the_project_or_the_user_asked_for_it(checks):
     assert (await checks.tick(), checks.running) == (None, [])
     await checks.store.request_checks(FOLDER)
     assert (await checks.tick(), checks.store.requests) == (CHECKING, {})
-    assert checks.running[0].task["task_period"] == (STARTED, FINISHED)
+    assert checks.running[0].task.task_period == (STARTED, FINISHED)
 
 
 @pytest.mark.parametrize("has_passed", [False, True])
@@ -187,7 +187,7 @@ async def test_checks_run_one_at_a_time_in_a_project_and_few_in_all_with_a_time_
         checks.store.records[str(number)] = CheckRecord(str(number), FOLDER, WorkCheck(repository=project))
         engine.core.get(jobs.CheckJobs).start(make_agent().replace(id=str(number)))
     await settle()
-    assert [run.task["time_limit"] > 0 for run in checks.running] == [True] * running
+    assert [run.task.time_limit > 0 for run in checks.running] == [True] * running
 
 
 async def test_work_is_not_checked_if_the_worker_dies_twice(checks):
@@ -245,7 +245,7 @@ async def test_check_on_request_runs_anew_but_not_during_a_turn_and_old_output_i
     await engine.core.handle(RunCheck(AGENT))
     assert checks.saved.state is CHECKING
     await settle()
-    assert (checks.running[0].task["reuse_pass"], (await engine.core.handle(ReadCheckOutput(AGENT))).fix_prompt) == (
+    assert (checks.running[0].task.reuse_pass, (await engine.core.handle(ReadCheckOutput(AGENT))).fix_prompt) == (
         False,
         "",
     )

@@ -8,6 +8,7 @@ import pytest
 from sot_tui.agents.report import WORKING
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine.checks import jobs
+from sot_tui.engine.checks.worker_jobs import SearchUntested
 from sot_tui.git.checks import run, untested
 from sot_tui.git.checks.changed_tests import CheckFiles
 from sot_tui.git.checks.results import CheckState, Hunk, PassEvidence, UntestedSearch, WorkCheck, WorkDoubts
@@ -109,9 +110,9 @@ def test_change_is_marked_only_after_it_was_undone_alone(search, pending, result
 async def test_search_gives_way_to_a_merge_and_ends_with_its_pass(checks, changes):
     await checks.show()
     await checks.finish(PASSED, pending=PENDING)
-    assert checks.running[0].task["search"]
+    assert isinstance(checks.running[0].task, SearchUntested)
     await checks.show(**changes)
-    assert not any(run.task.get("search") for run in checks.running)
+    assert not any(isinstance(run.task, SearchUntested) for run in checks.running)
 
 
 async def test_search_gives_way_to_the_check_of_another_agent(engine, checks):
@@ -120,7 +121,7 @@ async def test_search_gives_way_to_the_check_of_another_agent(engine, checks):
     row = engine.core.fleet.rows["tax"]
     session = engine.core.fleet.sessions[AGENT]
     await checks.show(rows={"tax": row, "b": row.replace(id="b")}, sessions={AGENT: session, "row:b": session})
-    assert ["search" in run.task for run in checks.running] == [False]
+    assert [isinstance(run.task, SearchUntested) for run in checks.running] == [False]
 
 
 async def test_pass_says_what_was_not_searched_if_the_search_worker_fails(checks):

@@ -14,6 +14,7 @@ from sot_tui.cli.commands.worktree.confirming import Confirmation
 from sot_tui.engine.client import RunPlannedPullRequestStep
 from sot_tui.engine.command_types.pulls import MAX_PLAN_LINES
 from sot_tui.engine.pulls import worker
+from sot_tui.engine.pulls.worker_jobs import PlanStep, RunStep
 from sot_tui.git import remove_worktree, worktrees
 from sot_tui.git.merges import cleanup, workbench
 from sot_tui.git.merges.context import MergeContext, MergeFailureReason, MergeStoppedError
@@ -162,10 +163,10 @@ def test_preview_is_harmless_and_complete_or_refused():
 
 def test_worker_pushes_nothing_unless_the_plan_is_the_confirmed_one(world, hub):
     world.plan = FORCE
-    engine = SimpleNamespace(list_agents_with_folders=tuple, call_engine_function=lambda *_, **__: None)
+    engine = SimpleNamespace(home=hub.home, list_agents_with_folders=tuple, call_engine_function=lambda *_, **__: None)
     command = RunPlannedPullRequestStep("a", steps.compute_plan_fingerprint(UPDATE))
     with pytest.raises(RefusedError, match="changed since you looked"):
-        worker._run_confirmed_pull_request_step(engine, hub.home, "/none/a", command, is_script=False)
+        worker._run_job(engine, RunStep("/none/a", command, is_script=False))
     assert world.done == []
 
 
@@ -222,5 +223,4 @@ def test_local_merge_is_not_replaced_by_an_open_pull_request(world, monkeypatch)
 
 def test_worker_says_that_the_project_is_not_on_github(monkeypatch):
     monkeypatch.setattr(worker, "plan_pull_request", Mock(side_effect=worker.NotOnGitHubError("No")))
-    task = {"task": "plan", "home": "/none", "folder": "/none", "into": "", "session": None}
-    assert worker._run_pull_request_task(Mock(), task).is_not_on_github
+    assert worker._run_job(Mock(), PlanStep("/none", "", None)).is_not_on_github

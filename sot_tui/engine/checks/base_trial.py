@@ -7,6 +7,7 @@ from functools import partial
 
 from sot_tui.base.errors import SotError
 from sot_tui.engine.checks.jobs import WORKER_MODULE
+from sot_tui.engine.checks.worker_jobs import TryBase
 from sot_tui.engine.client import EventTopic
 from sot_tui.engine.jobs.runner import JobRunner
 from sot_tui.engine.jobs.worker_process import WorkerLauncher
@@ -68,8 +69,8 @@ class BaseTrials:
         workers = WorkerLauncher(self._core, WORKER_MODULE)
         try:
             environ = await workers.read_environment(caller_pid)
-            task = {"project": folder, "branch": base, "is_confined": trial.is_confined}
-            result = await workers.run(BaseResult, environ, task, progress=lambda _: asyncio.sleep(0))
+            job = TryBase(folder, base, trial.is_confined)
+            result = await workers.run(BaseResult, environ, job, progress=lambda _: asyncio.sleep(0))
         except SotError as error:
             result = BaseResult(has_passed=False, message=f"The check could not be tried: {error.message}")
         trial.result = result

@@ -16,6 +16,7 @@ from sot_tui.engine.checks.lapses import mark_not_run
 from sot_tui.engine.checks.senders import add_unlanded_senders
 from sot_tui.engine.checks.store import CheckStore
 from sot_tui.engine.checks.tries import decide_next_try
+from sot_tui.engine.checks.worker_jobs import CheckWork, SearchUntested
 from sot_tui.engine.client import EventTopic
 from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.engine.jobs.runner import JobRunner
@@ -113,10 +114,10 @@ class CheckJobs:
     async def _search_once(self, agent: AgentView) -> None:
         records = self._store.records
         details = self._store.records[agent.id].details
-        task = {"search": True, "earlier": details, "time_limit": self._core.settings.config.get_seconds("check_secs")}
+        job = SearchUntested(details, self._core.settings.config.get_seconds("check_secs"))
         try:
             environ = await self._read_environment(agent)
-            result = await self._workers.run(CheckDetails, environ, task, progress=lambda _: asyncio.sleep(0))
+            result = await self._workers.run(CheckDetails, environ, job, progress=lambda _: asyncio.sleep(0))
         except SotError as error:
             result = details.stop_search(error.message)
         record = records.get(agent.id)
@@ -201,19 +202,19 @@ class CheckJobs:
 
         record = self._store.records[agent.id]
         period = (record.check.turn_end.began_at or 0.0, record.check.turn_ended_at or 0.0)  # as workers take it
-        task = {
-            "folder": record.folder,
-            "earlier": record.details,
-            "time_limit": self._core.settings.config.get_seconds("check_secs"),
-            "reuse_pass": reuse_pass,
-            "keep_result": record.is_base_unread,
-            "find_untested": record.finds_untested,
-            "task_period": period if record.is_requested else None,
-        }
+        job = CheckWork(
+            record.folder,
+            earlier=record.details,
+            time_limit=self._core.settings.config.get_seconds("check_secs"),
+            reuse_pass=reuse_pass,
+            keep_result=record.is_base_unread,
+            find_untested=record.finds_untested,
+            task_period=period if record.is_requested else None,
+        )
         self._set_progress(agent.id, "Starting", ())
         try:
             return await self._workers.run(
-                CheckReport, await self._read_environment(agent), task, progress=note_progress
+                CheckReport, await self._read_environment(agent), job, progress=note_progress
             )
         finally:
             self.progress.pop(agent.id, None)

@@ -7,12 +7,13 @@ import socket
 import time
 from collections.abc import Callable
 from contextlib import suppress
-from typing import Any
+from typing import Any, get_args
 
 from sot_tui.agents.occupant import AgentOrShellInFolder
 from sot_tui.base import about
 from sot_tui.base.errors import RefusedError, describe_error
 from sot_tui.base.json_values import decode_value, encode_value
+from sot_tui.comm.home import CommHome
 from sot_tui.git import project
 lazy from sot_tui.git.merges.context import MergeStage
 
@@ -23,6 +24,10 @@ _OTHER_BUILD = "The installed sot-tui has changed. To go on, run `sotd restart` 
 
 class WorkerConnection:
     """The worker's end of its socket to the engine. Every call waits for the engine's reply."""
+
+    home: CommHome
+    requester: str
+    """Who asked for the job, in the words of the event log. Like `home`, it arrives with the job."""
 
     def __init__(self, connection: socket.socket) -> None:
         self._connection = connection
@@ -96,34 +101,47 @@ class ProgressReporter:
 
 
 def _wait_until_cancelled(engine: WorkerConnection, heartbeat: str) -> None:
-    with suppress(RefusedError):  # the engine has gone, or the user has cancelled the task
+    with suppress(RefusedError):  # the engine has gone, or the user has cancelled the job
         while True:
             engine.call_engine_function(heartbeat, {"step": _OTHER_BUILD, "output": [_OTHER_BUILD]}, is_idle=True)
             time.sleep(_WAITING_REPORT_SECS)
 
 
-def receive_and_run_one_task(
-    run_task: Callable[[WorkerConnection, dict[str, Any]], object],
+def _decode_job(job_type: Any, request: dict[str, Any]) -> Any:
+    for kind in get_args(job_type) or [job_type]:
+        if kind.__name__ == request["task"]:
+            return decode_value(kind, request["fields"], lenient=True)
+    raise RefusedError(f"{request['task']} is no job for this worker")
+
+
+def receive_and_run_one_job(
+    job_type: object,
+    run_job: Callable[[WorkerConnection, Any], object],
     *,
     is_resumed: Callable[[dict[str, Any]], bool] = lambda _: False,
     heartbeat: str = "progress",
 ) -> None:
-    """Receive a task from the engine on standard input, run it, and send back its result or error.
+    """Receive a job from the engine on standard input, run it, and send back its result or error.
 
-    Between an upgrade and its restart, an engine starts workers of another build, which never run its tasks. They
-    refuse, unless `is_resumed` says that the next engine runs the task again. A refusal would be stored as that task's
+    `job_type` is the record, or the union of records, that `run_job` takes. Any other job is refused.
+
+    Between an upgrade and its restart, an engine starts workers of another build, which never run its jobs. They
+    refuse, unless `is_resumed` says that the next engine runs the job again. A refusal would be stored as that job's
     failure, so the worker keeps it pending instead, by calling the engine's function `heartbeat` until the engine goes.
+    `is_resumed` gets the request as it was sent, since another build's job cannot be decoded.
     """
     engine = WorkerConnection(socket.socket(fileno=os.dup(0)))
     os.dup2(os.open(os.devnull, os.O_RDONLY), 0)  # git and the check must not inherit the socket
     # A service manager stops the check together with us, and that must not be reported as the branch's failure.
     signal.signal(signal.SIGTERM, engine.disconnect)
     try:
-        task = engine.receive()
-        if task.get("build") == about.get_package_version():
-            engine.send({"value": run_task(engine, task)})
+        request = engine.receive()
+        if request.get("build") == about.get_package_version():
+            engine.home = CommHome(request["home"])
+            engine.requester = request["requester"]
+            engine.send({"value": run_job(engine, _decode_job(job_type, request))})
             return
-        if is_resumed(task):
+        if is_resumed(request):
             _wait_until_cancelled(engine, heartbeat)
         engine.send({"error": _OTHER_BUILD})
     except Exception as error:  # noqa: BLE001  (any error is shown to the user)

@@ -35,7 +35,7 @@ class WorkerDiedError(RefusedError):
 
 
 class BusyWorkers:
-    """An engine's workers that run a task. One of another build only waits for the next engine, and does not count."""
+    """An engine's workers that run a job. One of another build only waits for the next engine, and does not count."""
 
     def __init__(self, _core: EngineCore) -> None:
         self._workers: set[object] = set()
@@ -55,7 +55,7 @@ class BusyWorkers:
 
 
 class WorkerLauncher:
-    """Runs tasks in new processes of one module, whose path must stay: an upgrade replaces it under the engine."""
+    """Runs jobs in new processes of one module, whose path must stay: an upgrade replaces it under the engine."""
 
     def __init__(self, core: EngineCore, module: str) -> None:
         self._core = core
@@ -70,16 +70,24 @@ class WorkerLauncher:
         self,
         result_type: type[T],
         environ: Mapping[str, str],
-        task: Mapping[str, object],
+        job: object,
+        /,
+        requester: str = "",
         **handlers: Callable[[Any], Awaitable[object]],
     ) -> T:
-        """Run one task and return its result. Raises RefusedError.
+        """Run one job, which is a record or a command, and return its result. Raises RefusedError.
 
         `handlers` are the further calls that the worker can make. If one raises SotError, the error is raised again in
         the worker.
         """
         handlers |= {"occupants": self._list_occupants, "end": self._remove_agent}
-        request = {"build": about.get_package_version(), "home": self._core.home.path, **task}
+        request = {
+            "build": about.get_package_version(),
+            "home": self._core.home.path,
+            "requester": requester,
+            "task": type(job).__name__,
+            "fields": job,
+        }
         with self._core.get(BusyWorkers).counting_one() as mark_idle:
             data = await _talk_to_worker(self._core.pool.run, environ, request, handlers, self._module, mark_idle)
         result: T = decode_value(result_type, data, lenient=True)

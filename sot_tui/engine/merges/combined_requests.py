@@ -10,6 +10,7 @@ from sot_tui.engine.client import EventTopic
 from sot_tui.engine.features import add_service
 from sot_tui.engine.git.status import GitStatusService
 from sot_tui.engine.merges.queue import MergeQueue
+from sot_tui.engine.merges.worker_jobs import FollowRequest
 from sot_tui.engine.pulls.polling import CHECK_SECS, PullRequestPoller
 from sot_tui.engine.service_supervisor import wait_for_next_poll
 from sot_tui.engine.sessions.session_watch import create_session_watcher
@@ -54,9 +55,9 @@ class CombinedRequestFollower:
         workers = self._queue.workers
         # No agent may be ended before it is known which ones are working.
         await core.get(create_session_watcher).rescan_and_wait()
-        task = {"task": "follow", "common": common, "request": request}
+        job = FollowRequest(common, request)
         try:
-            ends = await workers.run(tuple[RequestEnd, ...], await workers.read_environment(0), task)
+            ends = await workers.run(tuple[RequestEnd, ...], await workers.read_environment(0), job)
         except SotError as error:
             text = f"in {request.repository}: the pull request from {request.branch} was not looked at: {error.message}"
             core.log_event(EventTopic.MERGE, text, succeeded=False)

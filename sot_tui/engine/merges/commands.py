@@ -35,6 +35,7 @@ from sot_tui.engine.lifecycle.versions import VersionTracker
 from sot_tui.engine.merges import undone_tasks
 from sot_tui.engine.merges.combined_requests import publish_request_end
 from sot_tui.engine.merges.queue import MergeQueue
+from sot_tui.engine.merges.worker_jobs import AgentToMerge, MergeWorkerJob, PlanMerges, WithdrawOffer, WithdrawRequest
 from sot_tui.fleet import labels
 from sot_tui.fleet.checks.merge_warnings import list_merge_warnings
 from sot_tui.fleet.checks.turn_end import get_headline
@@ -55,32 +56,20 @@ lazy from sot_tui.fleet.values.fleet import Fleet
 _FAILED_COMMAND = frozenset({MergeFailureReason.SETUP, MergeFailureReason.CHECK, MergeFailureReason.PROJECT})
 
 
-async def _run_task_in_worker[T](context: CommandContext, result_type: type[T], caller_pid: int, **task: object) -> T:
+async def run_merge_job[T](context: CommandContext, result_type: type[T], caller_pid: int, job: MergeWorkerJob) -> T:
     workers = context.get(MergeQueue).workers
-    return await workers.run(result_type, await workers.read_environment(caller_pid), task)
+    return await workers.run(result_type, await workers.read_environment(caller_pid), job)
 
 
 @command_handler(PreviewMerges, rescan=False)
 async def _plan_merges(context: CommandContext, command: PreviewMerges) -> MergePreviews:
     """Plan the merges in a worker, then add what only the engine knows: reports, check results and doubts."""
-    agents = [_describe_agent_for_worker(context.core.fleet, key) for key in command.agents]
+    agents = await context.in_thread(_describe_agents, context, command.agents)
     task_titles: dict[str, str] | None = {}
     if not command.into and _is_landing(context.core.fleet, command.agents):
         task_titles = await context.in_thread(read_task_folders, context.home, context.core.environ, context.core.fleet)
-    previews = await _run_task_in_worker(
-        context,
-        tuple[MergePreview, ...],
-        command.caller_pid,
-        task="plan",
-        agents=agents,
-        subjects=_make_task_subjects(context.core.fleet, command.agents),
-        reports=await context.in_thread(_read_reports, context, command.agents),
-        into=command.into,
-        delete_ignored=command.delete_ignored,
-        files=command.files,
-        for_request=command.for_request,
-        task_titles=task_titles,
-    )
+    job = PlanMerges(command, agents, task_titles)
+    previews = await run_merge_job(context, tuple[MergePreview, ...], command.caller_pid, job)
     for preview in previews:
         if preview.needs_review:
             context.get(VersionTracker).note_possible_edits(preview.agent)
@@ -109,16 +98,6 @@ def _is_landing(fleet: Fleet, keys: Sequence[str]) -> bool:
     targets = (merge.target for merge in fleet.merges.values() if merge.agent_id == agent.id)
     has_stayed = any(not target.startswith(worktrees.BRANCH_PREFIX) for target in targets)
     return has_stayed or bool(agent.decision and agent.decision.accepted_version)
-
-
-def _make_task_subjects(fleet: Fleet, keys: Sequence[str]) -> dict[str, str]:
-    agents = filter(None, map(get_roster(fleet).find, keys))
-    return {agent.id: make_task_subject(agent) for agent in agents}
-
-
-def _read_reports(context: CommandContext, keys: Sequence[str]) -> dict[str, str]:
-    agents = filter(None, map(get_roster(context.core.fleet).find, keys))
-    return {agent.id: read_reported_result(context.home, context.core.environ, agent) for agent in agents}
 
 
 async def _add_editors(context: CommandContext, preview: MergePreview) -> tuple[UncommittedFile, ...]:
@@ -168,16 +147,23 @@ async def _has_edits_since_failed_check(context: CommandContext, preview: MergeP
     return await context.in_thread(read_parents) == earlier.head
 
 
-def _describe_agent_for_worker(fleet: Fleet, key: str) -> tuple[str, ...]:
-    """Return an agent's id, display name and working folder, followed by the topics of its conversation.
+def _describe_agents(context: CommandContext, keys: Sequence[str]) -> tuple[AgentToMerge, ...]:
+    fleet = context.core.fleet
 
-    The folder is "" if the agent has none on this machine. An unknown agent gives `(key, key, "")`.
-    """
-    agent = get_roster(fleet).find(key)
-    if agent is None:
-        return key, key, ""
-    folder = agent.work_folder if agent.is_local else ""
-    return agent.id, labels.display_name(fleet, agent), folder, *labels.list_current_topics(agent)
+    def describe(key: str) -> AgentToMerge:
+        agent = get_roster(fleet).find(key)
+        if agent is None:
+            return AgentToMerge(key, name=key, folder="")
+        return AgentToMerge(
+            agent.id,
+            name=labels.display_name(fleet, agent),
+            folder=agent.work_folder if agent.is_local else "",
+            topics=tuple(labels.list_current_topics(agent)),
+            task_subject=make_task_subject(agent),
+            report=read_reported_result(context.home, context.core.environ, agent),
+        )
+
+    return tuple(map(describe, keys))
 
 
 @command_handler(RememberLeftOutFiles, rescan=False)
@@ -245,9 +231,7 @@ async def _read_merge_output(context: CommandContext, command: ReadMergeOutput) 
 
 @command_handler(PlanMergeUndo, rescan=False)
 async def _plan_merge_undo(context: CommandContext, command: PlanMergeUndo) -> MergeUndoPreview:
-    plan = await _run_task_in_worker(
-        context, MergeUndoPreview, command.caller_pid, task="plan undo", folder=command.folder
-    )
+    plan = await run_merge_job(context, MergeUndoPreview, command.caller_pid, command)
     name_tasks = partial(context.get(MergeQueue).name_tasks_in, repository=plan.repository)
     facts = tuple((label, name_tasks(text)) for label, text in plan.facts)
     plan = plan.replace(title=name_tasks(plan.title), facts=facts, error=name_tasks(plan.error))
@@ -268,18 +252,18 @@ async def _undo_merge(context: CommandContext, command: UndoMerge) -> CommandOut
         raise RefusedError("Other merges are queued in this project. Wait for them, or cancel them first")
     offer = context.core.fleet.offers.get(command.repository)
     if offer and offer.new == command.commit:
-        message = await _run_task_in_worker(context, str, command.caller_pid, task="withdraw offer", offer=offer)
+        message = await run_merge_job(context, str, command.caller_pid, WithdrawOffer(offer))
         await queue.follow_offers({})
         return CommandOutcome(succeeded=True, message=message)
     pull_requests = await context.in_thread(PullRequestCache(context.home, context.core.environ).read)
     for _, request in pull_requests.list_combined_requests():
         if (request.repository, request.commit) == (command.repository, command.commit):
-            end = await _run_task_in_worker(context, RequestEnd, command.caller_pid, task="withdraw", request=request)
+            end = await run_merge_job(context, RequestEnd, command.caller_pid, WithdrawRequest(request))
             await publish_request_end(context.core, end)
             return CommandOutcome(succeeded=True, message=end.summary)
     await context.get(MergedTaskTracker).update()  # after the undo, their work no longer counts as merged
     with queue.showing_undo(command.commit) as show_step:
-        message = await _run_task_in_worker(context, str, command.caller_pid, task="undo", command=command)
+        message = await run_merge_job(context, str, command.caller_pid, command)
         # The plan announces that agents are resumed only if it restores worktrees, and nothing unannounced may start.
         if RESUME_HINT in message:
             show_step("the work is back; resuming the agents")
@@ -318,9 +302,7 @@ async def _plan_discard(context: CommandContext, command: PlanDiscard) -> Discar
 @command_handler(DiscardWorktree, log=EventTopic.MERGE)
 async def _discard_worktree(context: CommandContext, command: DiscardWorktree) -> CommandOutcome:
     _refuse_if_being_merged(context, command.folder)
-    message = await _run_task_in_worker(
-        context, str, command.caller_pid, task="discard", folder=command.folder, ignored=command.ignored
-    )
+    message = await run_merge_job(context, str, command.caller_pid, command)
     job = context.get(MergeQueue).find_last_job_in_folder(command.folder)
     if job and job.progress.state in {MergeState.FAILED, MergeState.HANDED_BACK}:
         await context.get(MergeQueue).dismiss_finished_merge(job.id, handed_back=False)

@@ -6,7 +6,6 @@ from concurrent.futures import ThreadPoolExecutor
 from itertools import product
 
 from sot_tui.base.errors import SotError
-from sot_tui.base.records import Record
 from sot_tui.base.task_text import make_commit_subject
 from sot_tui.engine.command_types.merges import (
     MergeDigest,
@@ -18,6 +17,7 @@ from sot_tui.engine.command_types.merges import (
     UncommittedFile,
     UserConfirmedMergePlan,
 )
+from sot_tui.engine.merges.worker_jobs import AgentToMerge
 from sot_tui.engine.outcomes.missing_folders import explain_missing_folder
 from sot_tui.fleet.queries.branch_titles import replace_branches
 from sot_tui.git import gh, runner, worktrees
@@ -34,19 +34,6 @@ from sot_tui.git.remove_worktree import RemovalConsent
 from sot_tui.git.reviews.store import ReviewStore
 lazy from sot_tui.agents.occupant import AgentOrShellInFolder
 lazy from sot_tui.comm.home import CommHome
-
-
-class AgentToMerge(Record):
-    """An agent to plan a merge for. Its folder is empty if it has none on this machine."""
-
-    key: str
-    name: str
-    folder: str
-    topics: tuple[str, ...] = ()
-    """The agent's titles and the first line of its task. They may be private, so they are only suggested."""
-    task_subject: str = ""
-    report: str = ""
-    """What the agent has reported as done. It is as private as `topics`."""
 
 
 def preview_merges(

@@ -24,6 +24,7 @@ from sot_tui.engine.jobs.runner import JobRunner
 from sot_tui.engine.jobs.worker_process import WorkerDiedError, WorkerLauncher
 from sot_tui.engine.lifecycle.versions import VersionTracker
 from sot_tui.engine.merges.store import MergeJob, MergeJobFile
+from sot_tui.engine.merges.worker_jobs import LandMerges
 from sot_tui.engine.pulls.polling import PullRequestPoller
 from sot_tui.engine.service_supervisor import cancel_and_wait
 from sot_tui.engine.sessions.session_watch import create_session_watcher
@@ -380,9 +381,15 @@ class MergeQueue:
         await self._save_jobs()
         # The dashboard's environment is not stored, so it is missing after a restart.
         environ = self._environments.get(jobs[0].progress.batch) or await self.workers.read_environment(0)
-        task = {"task": "land", "jobs": [job.replace(output=()) for job in jobs]}
-        handlers = {"progress": show_progress, "leftovers": save_leftovers, "staying": record_staying}
-        results = await self.workers.run(tuple[MergeResult, ...], environ, task, **handlers)
+        landing = LandMerges(tuple(job.replace(output=()) for job in jobs))
+        results = await self.workers.run(
+            tuple[MergeResult, ...],
+            environ,
+            landing,
+            progress=show_progress,
+            leftovers=save_leftovers,
+            staying=record_staying,
+        )
         return dict(zip(ids, results, strict=True))
 
     def _record_merge_result(self, job: MergeJob, result: MergeResult, *, is_alone: bool) -> None:

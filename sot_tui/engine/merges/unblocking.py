@@ -11,7 +11,9 @@ from sot_tui.engine.git.status import GitStatusService
 from sot_tui.engine.lifecycle.commands import find_task_agent
 from sot_tui.engine.lifecycle.followers import FollowerTracker
 from sot_tui.engine.lifecycle.versions import VersionTracker
+from sot_tui.engine.merges.commands import run_merge_job
 from sot_tui.engine.merges.queue import MergeQueue
+from sot_tui.engine.merges.worker_jobs import GoOnFrom, RemoveObstacle, RestoreFolder
 from sot_tui.engine.outcomes.tracker import OutcomeTracker
 from sot_tui.fleet import labels
 from sot_tui.fleet.checks.current import has_local_work
@@ -39,18 +41,15 @@ async def _unblock_task(context: CommandContext, command: UnblockTask) -> Unbloc
     status = decide_agent_phase(core.fleet, agent, context.home.clock.now())
     if not status.is_blocked:
         raise RefusedError(f"Nothing was done, since {status.reason}")
-    workers = context.get(MergeQueue).workers
     if status.step is Step.RESTORE:
-        task = {"task": "restore", "folder": agent.work_folder}
-        message = await workers.run(str, await workers.read_environment(command.caller_pid), task)
+        message = await run_merge_job(context, str, command.caller_pid, RestoreFolder(agent.work_folder))
         core.log_event(EventTopic.MERGE, f"{agent.work_folder} was restored", succeeded=True)
         await context.get(OutcomeTracker).catch_up()
         return UnblockResult(message)
     rivals = list_conflicts_with_sent_tasks(core.fleet, agent) if status.cause is Cause.CONFLICT else {}
     if rivals:
         return await _go_on_from(context, agent, list(rivals), command.caller_pid)
-    task = {"task": "unblock", "folder": agent.work_folder}
-    remedy = await workers.run(Remedy, await workers.read_environment(command.caller_pid), task)
+    remedy = await run_merge_job(context, Remedy, command.caller_pid, RemoveObstacle(agent.work_folder))
     agents = await _follow_moves(context, agent, remedy)
     if remedy.prompt:
         owner = agents.get(remedy.folder or "")
@@ -88,15 +87,13 @@ async def _go_on_from(
     """Chain the tasks, and return the prompt for `agent`, or for a task below it that has to resolve a conflict."""
     core = context.core
     status = decide_agent_phase(core.fleet, agent, context.home.clock.now())
-    workers = context.get(MergeQueue).workers
-    task = {
-        "task": "go on",
-        "folder": agent.work_folder,
-        "others": [other.work_folder for other in others],
-        "unwanted": [other.work_folder for other in unwanted],
-    }
+    job = GoOnFrom(
+        agent.work_folder,
+        other_folders=tuple(other.work_folder for other in others),
+        unwanted_folders=tuple(other.work_folder for other in unwanted),
+    )
     try:
-        remedy = await workers.run(Remedy, await workers.read_environment(caller_pid), task)
+        remedy = await run_merge_job(context, Remedy, caller_pid, job)
     except RefusedError as error:
         raise RefusedError(name_tasks_in(core.fleet, agent, error.message)) from error
     agents = await _follow_moves(context, agent, remedy)

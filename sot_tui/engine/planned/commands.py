@@ -33,6 +33,7 @@ from sot_tui.engine.planned.proposals import ProposalStore
 from sot_tui.engine.planned.store import TaskStore
 from sot_tui.engine.servers.copy_check import CopyCheck
 from sot_tui.engine.servers.launcher import run_in_worker
+from sot_tui.engine.servers.worker_jobs import ForwardPlan
 from sot_tui.engine.terminals.environment import kept_environment, planned_environment
 from sot_tui.fleet.planned.task_file import FAILED, WAITING, StoredTask
 from sot_tui.fleet.planned.task_list import begins_with_command, quote_command
@@ -200,7 +201,7 @@ async def _plan_on_server(context: CommandContext, command: PlanTasks) -> TaskPl
         attachment_notes=draft.attachment_notes,
     )
     tags = sorted({attachment.tag for task in draft.tasks for attachment in list_attachments(task.text)})
-    plan = await run_in_worker(context, TaskPlan, forwarded, draft=here, attachment_tags=tags)
+    plan = await run_in_worker(context, TaskPlan, command.caller_pid, ForwardPlan(forwarded, here, tuple(tags)))
     await context.in_thread(_remember_machine, core, command, tasks[0].project)
     return plan
 

@@ -5,7 +5,7 @@ The worker has the environment of the dashboard that asked, and with it the user
 
 import asyncio
 import os
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable
 from functools import partial
 from typing import Any
 
@@ -28,6 +28,7 @@ from sot_tui.engine.jobs.runner import JobRunner
 from sot_tui.engine.jobs.worker_process import WorkerLauncher
 from sot_tui.engine.outcomes.missing_folders import refuse_if_folder_is_lost
 from sot_tui.engine.pulls.polling import PullRequestPoller
+from sot_tui.engine.pulls.worker_jobs import FetchFeedback, PlanStep, PullRequestWorkerJob, RunStep
 from sot_tui.engine.service_supervisor import wait_for_event
 from sot_tui.fleet.roster import get_roster
 from sot_tui.git.pulls.cache import PullRequestCache
@@ -53,7 +54,7 @@ class PullRequestJobs:
     def start(
         self,
         caller_pid: int,
-        request: Mapping[str, object],
+        request: PullRequestWorkerJob,
         on_done: Callable[[PullRequestJobProgress], Awaitable[None]],
         exclusive_folder: str = "",
     ) -> PullRequestJobProgress:
@@ -108,7 +109,7 @@ class PullRequestJobs:
         self,
         job_id: str,
         caller_pid: int,
-        request: Mapping[str, object],
+        request: PullRequestWorkerJob,
         on_done: Callable[[PullRequestJobProgress], Awaitable[None]],
     ) -> None:
         # This result stands if an unexpected exception passes through, so that the dashboard stops waiting.
@@ -148,13 +149,7 @@ async def _start_pull_request_preview_job(
 ) -> PullRequestJobProgress:
     agent = _find_local_agent(context, command.agent)
     await refuse_if_folder_is_lost(context.core, agent.work_folder)
-    session = agent.session
-    request = {
-        "task": "plan",
-        "folder": _find_agent_folder(context, command.agent),
-        "into": command.into,
-        "session": session,
-    }
+    request = PlanStep(_find_agent_folder(context, command.agent), command.into, agent.session)
     return context.get(PullRequestJobs).start(
         command.caller_pid, request, partial(_publish_pull_request_statuses, context)
     )
@@ -170,7 +165,7 @@ async def _run_pull_request_step(context: CommandContext, command: RunPlannedPul
         await _publish_pull_request_statuses(context)
 
     is_script = context.origin.via is CommandOriginChannel.SOCKET
-    request = {"task": "run", "folder": folder, "command": command, "is_script": is_script}
+    request = RunStep(folder, command, is_script)
     return context.get(PullRequestJobs).start(command.caller_pid, request, log_result, exclusive_folder=folder)
 
 
@@ -178,7 +173,7 @@ async def _run_pull_request_step(context: CommandContext, command: RunPlannedPul
 async def _read_pull_request_feedback(
     context: CommandContext, command: ReadPullRequestFeedback
 ) -> PullRequestJobProgress:
-    request = {"task": "feedback", "folder": _find_agent_folder(context, command.agent)}
+    request = FetchFeedback(_find_agent_folder(context, command.agent))
     return context.get(PullRequestJobs).start(
         command.caller_pid, request, partial(_publish_pull_request_statuses, context)
     )

@@ -1,29 +1,25 @@
-"""The pull request worker: a process that runs one task for the engine, and exits.
+"""The pull request worker: a process that runs one job for the engine, and exits.
 
-A task plans a step (such as a push or a merge), performs one, or fetches a pull request's feedback. The worker talks to
+A job plans a step (such as a push or a merge), performs one, or fetches a pull request's feedback. The worker talks to
 the engine over a socket, like `merges/worker.py`. If the engine goes away, the project's check command is stopped, but
 a push or merge that has begun is completed.
 """
 
 from functools import partial
-from typing import Any
 
 from msgspec.structs import astuple
 
-from sot_tui.agents.sessions.session import Session
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.json_values import decode_value
 from sot_tui.base.text import sanitize_line
-from sot_tui.comm.home import CommHome
 from sot_tui.engine.command_types.pulls import (
     MAX_PLAN_LINES,
     NO_GITHUB_REMOTE,
     PullRequestFeedbackPreview,
     PullRequestJobProgress,
     PullRequestPreview,
-    RunPlannedPullRequestStep,
 )
-from sot_tui.engine.jobs.worker_main import ProgressReporter, WorkerConnection, receive_and_run_one_task
+from sot_tui.engine.jobs.worker_main import ProgressReporter, WorkerConnection, receive_and_run_one_job
+from sot_tui.engine.pulls.worker_jobs import FetchFeedback, PlanStep, PullRequestWorkerJob, RunStep
 from sot_tui.git import checkout
 from sot_tui.git.merges.context import MergeContext
 from sot_tui.git.pulls import description, feedback, steps, wording
@@ -67,19 +63,18 @@ def build_pull_request_preview(plan: PullRequestPlan) -> PullRequestPreview:
     )
 
 
-def _run_confirmed_pull_request_step(
-    engine: WorkerConnection, home: CommHome, folder: str, command: RunPlannedPullRequestStep, *, is_script: bool
-) -> PullRequestJobProgress:
-    plan = plan_pull_request(home, folder, engine.list_agents_with_folders(), command.into)
+def _run_confirmed_step(engine: WorkerConnection, job: RunStep) -> PullRequestJobProgress:
+    command = job.command
+    plan = plan_pull_request(engine.home, job.folder, engine.list_agents_with_folders(), command.into)
     if steps.compute_plan_fingerprint(plan) != command.fingerprint:
         raise RefusedError(steps.describe_outdated_plan(plan))
-    if is_script and plan.checking:
+    if job.is_script and plan.checking:
         settings = plan.checking.settings
         commands = approval.list_commands(plan.checking.common, check=settings.check, setup=settings.setup)
         approval.refuse_unapproved(commands)
     reporter = ProgressReporter(engine)
     context = MergeContext(
-        home, engine.list_agents_with_folders, partial(engine.call_engine_function, "end"), reporter.add_output,
+        engine.home, engine.list_agents_with_folders, partial(engine.call_engine_function, "end"), reporter.add_output,
         on_stage=reporter.set_stage, is_cancelled=reporter.is_cancelled,
         log=lambda *_: None,  # the engine logs the result, with who asked for it
     )  # fmt: skip
@@ -93,25 +88,27 @@ def _run_confirmed_pull_request_step(
     )
 
 
-def _run_pull_request_task(engine: WorkerConnection, task: dict[str, Any]) -> PullRequestJobProgress:
-    home = CommHome(task["home"])
-    folder = task["folder"]
-    if task["task"] == "run":
-        command = decode_value(RunPlannedPullRequestStep, task["command"], lenient=True)
-        return _run_confirmed_pull_request_step(engine, home, folder, command, is_script=task["is_script"])
-    if task["task"] == "feedback":
-        prompt = feedback.build_feedback_prompt(PullRequestTracker(home), folder, checkout.find_checkout(folder))
-        return PullRequestJobProgress(done=True, feedback=PullRequestFeedbackPreview(*astuple(prompt)))
-    conversation = description.read_session_title_and_last_answer(
-        decode_value(Session | None, task["session"], lenient=True)
-    )
+def _plan_step(engine: WorkerConnection, job: PlanStep) -> PullRequestJobProgress:
+    conversation = description.read_session_title_and_last_answer(job.session)
     try:
-        plan = plan_pull_request(home, folder, engine.list_agents_with_folders(), task["into"], conversation)
+        plan = plan_pull_request(engine.home, job.folder, engine.list_agents_with_folders(), job.into, conversation)
     except NotOnGitHubError as error:
         return PullRequestJobProgress(done=True, succeeded=False, message=error.message, cause=NO_GITHUB_REMOTE)
     quoted_lines = len(conversation.last_answer.splitlines())
     return PullRequestJobProgress(done=True, plan=build_pull_request_preview(plan).replace(quoted_lines=quoted_lines))
 
 
+def _run_job(engine: WorkerConnection, job: PullRequestWorkerJob) -> PullRequestJobProgress:
+    match job:
+        case PlanStep():
+            return _plan_step(engine, job)
+        case RunStep():
+            return _run_confirmed_step(engine, job)
+        case FetchFeedback(folder):
+            tracker = PullRequestTracker(engine.home)
+            prompt = feedback.build_feedback_prompt(tracker, folder, checkout.find_checkout(folder))
+            return PullRequestJobProgress(done=True, feedback=PullRequestFeedbackPreview(*astuple(prompt)))
+
+
 if __name__ == "__main__":
-    receive_and_run_one_task(_run_pull_request_task)
+    receive_and_run_one_job(PullRequestWorkerJob, _run_job)

@@ -247,7 +247,7 @@ class ReviewerService:
         task = task.replace(focus=self._get(folder).focus)
         plan = partial(reviewer_start.plan_start, self._core.home, task, agent, row, author_env, sender_env)
         task, environ = await self._in_thread(plan)
-        return await self._workers.run(ReviewResult, environ, {"review": task}, ping=lambda _: asyncio.sleep(0))
+        return await self._workers.run(ReviewResult, environ, task, ping=lambda _: asyncio.sleep(0))
 
     def _read_prompts(self, agent: AgentView, task: str) -> str:
         """Return what the user has asked the agent to do. Its answers are left out, so that they sway no reviewer."""

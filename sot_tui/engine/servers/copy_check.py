@@ -6,6 +6,7 @@ from contextlib import suppress
 from sot_tui.agents.definition import expand_home
 from sot_tui.base.errors import SotError
 from sot_tui.engine.jobs.worker_process import WorkerLauncher
+from sot_tui.engine.servers.worker_jobs import SurveyCopies
 lazy from sot_tui.engine.client import PlanTasks
 lazy from sot_tui.engine.core import EngineCore
 lazy from sot_tui.git import repos
@@ -40,7 +41,7 @@ class CopyCheck:
         try:
             with suppress(SotError):
                 environ = await workers.read_environment(request.caller_pid)
-                await asyncio.wait_for(workers.run(bool, environ, {"folder": folder, "machines": machines}), _WAIT_SECS)
+                await asyncio.wait_for(workers.run(bool, environ, SurveyCopies(folder, tuple(machines))), _WAIT_SECS)
         except TimeoutError:
             pause = _PAUSE_AFTER_TIMEOUT_SECS
         self._due_at[folder] = clock.monotonic() + pause

@@ -99,7 +99,7 @@ async def _receive_branch(context: CommandContext, command: ReceiveBranch) -> Co
         undo = UndoMerge(update.folder, undone, is_for_home=True, caller_pid=command.caller_pid)
         if not (await context.run_command(undo)).succeeded:
             break  # the event log says why. The branch follows home all the same, and the work stays under its refs
-    landed = await run_in_worker(context, dict[str, str], command)
+    landed = await run_in_worker(context, dict[str, str], command.caller_pid, command)
     await context.get(MergeQueue).follow_offers(landed)
     for folder, message in landed.items():
         context.core.log_event(EventTopic.MERGE, f"{folder}: {message}")

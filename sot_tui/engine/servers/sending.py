@@ -42,7 +42,7 @@ def _describe_sent_project(environ: Mapping[str, str], command: FindSentProject)
 
 
 async def _talk_to_server(context: CommandContext, command: Any) -> Any:
-    return await run_in_worker(context, command.spec.result, command)
+    return await run_in_worker(context, command.spec.result, command.caller_pid, command)
 
 
 command_handler(LocateCopy, rescan=False)(_talk_to_server)

@@ -1,13 +1,8 @@
 """The process that runs one command between a project's home and its server, on either of them, and exits."""
 
 from functools import partial
-from typing import Any
 
-from sot_tui.base.errors import RefusedError
-from sot_tui.base.json_values import decode_value
-from sot_tui.comm.home import CommHome
 from sot_tui.engine.client import (
-    COMMANDS,
     CloneWarnings,
     CommandOutcome,
     CompareWithClone,
@@ -16,7 +11,6 @@ from sot_tui.engine.client import (
     LandOffer,
     LocateCopy,
     LocatedCopy,
-    PlanTasks,
     ReceiveBranch,
     SecretsTakenBack,
     SendBranches,
@@ -24,41 +18,41 @@ from sot_tui.engine.client import (
     SendSecrets,
     SentBranches,
     TakeBackSecrets,
-    TaskPlan,
 )
-from sot_tui.engine.jobs.worker_main import WorkerConnection, receive_and_run_one_task
+from sot_tui.engine.jobs.worker_main import WorkerConnection, receive_and_run_one_job
 from sot_tui.engine.servers.forwarding import forward_plan
+from sot_tui.engine.servers.worker_jobs import CopyJob, ForwardPlan, ServerWorkerJob
 from sot_tui.git.merges.context import MergeContext
 from sot_tui.servers import first_copy, plan_warnings, receiving, secrets, sending
 from sot_tui.servers.connection import Server
 from sot_tui.servers.fetching import FetchedOffer
 
 
-def _run_command(engine: WorkerConnection, task: dict[str, Any]) -> object:
-    home = CommHome(task["home"])
+def _run_job(engine: WorkerConnection, job: ServerWorkerJob) -> object:
     end_row = partial(engine.call_engine_function, "end")
-    context = MergeContext(home, engine.list_agents_with_folders, end_row, lambda _: None, task["requester"])
-    command = decode_value(COMMANDS[task["command"]], task["fields"], lenient=True)
-    if isinstance(command, ReceiveBranch):
-        return receiving.receive_branch(context, command.update)
-    with Server(home, command.machine) as server:
-        if isinstance(command, PlanTasks):
-            draft = decode_value(TaskPlan, task["draft"], lenient=True)
-            return forward_plan(server, command, draft, task["attachment_tags"])
-        if isinstance(command, CompareWithClone):
-            found = plan_warnings.warn_of_clone(server, command.root, command.clone, command.base, command.list_path)
-            return CloneWarnings(tuple(found))
-        if isinstance(command, TakeBackSecrets):
-            return SecretsTakenBack(*secrets.take_back_secrets(server))
-        if isinstance(command, LocateCopy):
-            return LocatedCopy(first_copy.locate_copy(server, sending.find_branch(command.root, command.base)))
-        if isinstance(command, SendProject):
-            link = first_copy.create_copy(server, sending.find_branch(command.root, command.base), command.folder)
-            return CommandOutcome(succeeded=True, message=f"Sent {link.project} to {link.machine}:{link.copy}")
-        return _run_with_copy(context, server, command)
+    context = MergeContext(engine.home, engine.list_agents_with_folders, end_row, lambda _: None, engine.requester)
+    if isinstance(job, ReceiveBranch):
+        return receiving.receive_branch(context, job.update)
+    machine = job.command.machine if isinstance(job, ForwardPlan) else job.machine
+    with Server(engine.home, machine) as server:
+        match job:
+            case ForwardPlan(command, draft, attachment_tags):
+                return forward_plan(server, command, draft, attachment_tags)
+            case CompareWithClone():
+                warnings = plan_warnings.warn_of_clone(server, job.root, job.clone, job.base, job.list_path)
+                return CloneWarnings(tuple(warnings))
+            case TakeBackSecrets():
+                return SecretsTakenBack(*secrets.take_back_secrets(server))
+            case LocateCopy():
+                return LocatedCopy(first_copy.locate_copy(server, sending.find_branch(job.root, job.base)))
+            case SendProject():
+                link = first_copy.create_copy(server, sending.find_branch(job.root, job.base), job.folder)
+                return CommandOutcome(succeeded=True, message=f"Sent {link.project} to {link.machine}:{link.copy}")
+            case _:
+                return _run_with_copy(context, server, job)
 
 
-def _run_with_copy(context: MergeContext, server: Server, command: Any) -> object:
+def _run_with_copy(context: MergeContext, server: Server, command: CopyJob) -> object:
     link = sending.require_link(command.root, server.name)
     match command:
         case SendSecrets():
@@ -74,8 +68,7 @@ def _run_with_copy(context: MergeContext, server: Server, command: Any) -> objec
         case LandOffer():
             message = FetchedOffer(context, server, link, command.into).land(command.commit)
             return CommandOutcome(succeeded=True, message=message)
-    raise RefusedError(f"{command.spec.name} is no command for a server")
 
 
 if __name__ == "__main__":
-    receive_and_run_one_task(_run_command)
+    receive_and_run_one_job(ServerWorkerJob, _run_job)

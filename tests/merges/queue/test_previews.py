@@ -36,7 +36,7 @@ async def test_preview_plans_no_local_folder_for_an_unknown_or_remote_agent(engi
     )
     engine.answer(())
     await engine.run_command(PreviewMerges(("row:a", "far", "nobody")))
-    assert [agent[2] for agent in engine.tasks[0]["agents"]] == ["/src/a", "", ""]
+    assert [agent.folder for agent in engine.tasks[0].agents] == ["/src/a", "", ""]
 
 
 async def test_preview_names_the_doubts_left_by_a_check_or_review(engine, monkeypatch):

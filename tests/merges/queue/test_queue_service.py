@@ -171,7 +171,7 @@ async def test_discard_is_refused_while_its_merge_is_pending_and_otherwise_clear
 async def test_service_stores_each_step_of_a_batch_before_the_worker_continues(engine):
     async def work(task, progress, leftovers, **_):
         stored.append([job.has_started for job in engine.file.load()])
-        await leftovers({task["jobs"][0].id: "tree"})
+        await leftovers({task.jobs[0].id: "tree"})
         stored.append([job.leftovers_tree for job in engine.file.load()])
         await progress({"step": "Checking", "output": ["about both"]})
         return LANDED, REFUSED
@@ -180,7 +180,7 @@ async def test_service_stores_each_step_of_a_batch_before_the_worker_continues(e
     engine.work = work
     await engine.serve(lambda: engine.queue.enqueue_merges("new", [build_request("a"), build_request("b")], "you", 7))
     assert (stored, engine.read_states()) == ([[True, True], ["tree", ""]], {"new-1": MERGED, "new-2": FAILED})
-    assert ([task["CALLER"] for task in engine.tasks], engine.queue._environments) == (["7"], {})
+    assert (engine.callers, engine.queue._environments) == (["7"], {})
     assert (engine.sent, engine.core.fleet.event_count) == ([MarkTurnSeen("row:a")], 2)
     assert (await engine.run_command(ReadMergeOutput("new-2"))).lines == ("own",)
 
@@ -205,7 +205,7 @@ async def test_service_lands_each_of_several_batches_separately_and_once(engine)
     await engine.load(build_job("a", job=earlier), build_job("done", MERGED), build_job("c", batch="other"))
     engine.answer((LANDED,))
     await engine.serve()
-    assert [[job.id for job in task["jobs"]] for task in engine.tasks] == [["a"], ["c"]]
+    assert [[job.id for job in task.jobs] for task in engine.tasks] == [["a"], ["c"]]
     assert engine.sent == []  # one has finished again since it was queued, and the other has no result
 
 
@@ -217,12 +217,12 @@ async def test_second_worker_finds_out_what_happened_after_the_first_dies(engine
     engine.answer(error, (LANDED,))
     await engine.serve()
     assert engine.read_states() == {"a": state}
-    assert [task["jobs"][0].has_started for task in engine.tasks] == [False, True][: len(engine.tasks)]
+    assert [task.jobs[0].has_started for task in engine.tasks] == [False, True][: len(engine.tasks)]
 
 
 async def test_rest_of_a_batch_restarts_without_a_cancelled_merge(engine):
     async def work(task, progress, **_):
-        if len(task["jobs"]) == 1:
+        if len(task.jobs) == 1:
             return (LANDED,)
         await engine.queue.cancel_merges(["b"])
         with pytest.raises(RefusedError, match="Cancelled"):

@@ -8,7 +8,6 @@ import pytest
 
 from sot_tui.agents.occupant import AgentOrShellInFolder
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.json_values import encode_value
 from sot_tui.engine.client import (
     ConfirmedMergeRequest,
     UndoMerge,
@@ -17,6 +16,7 @@ from sot_tui.engine.client import (
 )
 from sot_tui.engine.merges import execution, worker
 from sot_tui.engine.merges.store import MergeJob
+from sot_tui.engine.merges.worker_jobs import LandMerges
 from sot_tui.fleet.merges import MergeQueueEntry
 from sot_tui.git.merges import landing, planning, records, uncommitted
 from sot_tui.git.merges.context import MergeResult
@@ -176,6 +176,6 @@ def test_worker_sends_the_engine_the_trees_first_and_the_output_last(repo, monke
     calls = []
     engine = SimpleNamespace(call_engine_function=lambda *call: calls.append(call), list_agents_with_folders=tuple)
     monkeypatch.setattr(execution, "land_jobs", land_jobs)
-    task = {"task": "land", "home": repo.home.path, "jobs": encode_value([build_job(repo)])}
-    assert worker._run_merge_task(engine, task) == [LANDED]
+    engine.home = repo.home
+    assert worker._run_job(engine, LandMerges((build_job(repo),))) == [LANDED]
     assert calls == [("leftovers", {"job": "tree"}), ("progress", {"step": "Starting", "output": ["2 passed"]})]

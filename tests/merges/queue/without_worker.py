@@ -47,6 +47,7 @@ class QueueWithoutWorker:
         self.queue.workers = self
         self.run_command = self.core.context.run_command
         self.tasks = []
+        self.callers = []
         self.sent = []
         self.work = None
         self.delivers = True
@@ -61,7 +62,8 @@ class QueueWithoutWorker:
         return {"CALLER": str(pid)}
 
     async def run(self, _, environ, task, **handlers):
-        self.tasks.append(task | environ)
+        self.tasks.append(task)
+        self.callers.append(environ["CALLER"])
         assert len(self.tasks) < 9, "it runs again and again"
         return await self.work(task, **handlers)
 

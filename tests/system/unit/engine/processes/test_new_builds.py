@@ -11,6 +11,7 @@ from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.core import EngineCore
 from sot_tui.engine.daemon import build_switch, installed_build
 from sot_tui.engine.jobs.worker_process import BusyWorkers, WorkerLauncher
+from sot_tui.engine.merges.worker_jobs import LandMerges
 from sot_tui.fleet.merges import MergeQueueEntry, MergeState
 from sot_tui.fleet.values.fleet import Fleet
 from tests.support.fake_system import JumpingClock
@@ -102,6 +103,6 @@ async def test_engine_does_not_wait_for_a_landing_that_waits_for_the_new_build(m
 
     launcher = WorkerLauncher(core, "sot_tui.engine.merges.worker")
     with pytest.raises(RefusedError, match="has changed"):
-        await launcher.run(object, os.environ, {"task": "land"}, progress=show_progress)
+        await launcher.run(object, os.environ, LandMerges(()), progress=show_progress)
     await core.close()
     assert allowed == [True]

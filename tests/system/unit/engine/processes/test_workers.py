@@ -18,6 +18,7 @@ from sot_tui.engine.client import CommandOutcome
 from sot_tui.engine.executors import SingleThreadExecutor
 from sot_tui.engine.jobs import worker_main, worker_process
 from sot_tui.engine.jobs.runner import JobRunner
+from sot_tui.engine.merges.worker_jobs import RestoreFolder
 from sot_tui.fleet.values.fleet import Fleet
 from tests.support.polling import DEADLINE_SECS, eventually
 from tests.support.simulated_engine import settle, simulate
@@ -31,6 +32,11 @@ def pair():
     with ours:
         yield ours, theirs
     os.close(theirs.detach())  # `close` would wait for the worker's reader, which lives until its process ends
+
+
+def encode_request(name, **fields):
+    request = {"build": about.get_package_version(), "home": "/none", "requester": "", "task": name, "fields": fields}
+    return json.dumps(request).encode() + b"\n"
 
 
 def test_worker_is_cancelled_if_the_engine_refuses_or_is_gone(pair):
@@ -52,12 +58,12 @@ def test_terminated_or_failing_worker_disconnects_or_reports_the_error(pair, mon
     handlers = {}
     replaced = []
     connections = []
-    engine.sendall(json.dumps({"build": about.get_package_version()}).encode() + b"\n")
+    engine.sendall(encode_request("RestoreFolder", folder="/shop"))
     with monkeypatch.context() as patch:
         patch.setattr(socket, "socket", lambda fileno: os.close(fileno) or pair[1])
         patch.setattr(os, "dup2", lambda source, target: os.close(source) or replaced.append(target))
         patch.setattr(signal, "signal", handlers.__setitem__)
-        worker_main.receive_and_run_one_task(fail)
+        worker_main.receive_and_run_one_job(RestoreFolder, fail)
     assert ("bug" in json.loads(engine.recv(999))["error"], replaced) == (True, [0])
     handlers[signal.SIGTERM]()
     assert engine.recv(1, socket.MSG_DONTWAIT) == b""
@@ -67,7 +73,12 @@ def test_terminated_or_failing_worker_disconnects_or_reports_the_error(pair, mon
 @pytest.mark.parametrize(
     ("module", "task", "heartbeat"),
     [
+        ("merges.worker", {"task": "LandMerges"}, "progress"),
+        ("checks.worker", {"task": "CheckWork"}, "progress"),
+        ("checks.worker", {"task": "TryBase"}, None),
+        # As an engine of release 0.8 sends them:
         ("merges.worker", {"task": "land"}, "progress"),
+        ("checks.worker", {"project": "/shop"}, None),
         ("checks.worker", {"folder": "/shop"}, "progress"),
         ("git.reviewer_worker", {"review": {}}, "ping"),
         ("merges.worker", {"task": "discard"}, None),
@@ -83,6 +94,15 @@ def test_task_of_another_build_waits_for_the_next_engine_or_is_refused(module, t
             assert json.loads(messages.readline())["call"] == heartbeat
             engine.sendall(b'{"error": "Cancelled"}\n')
         assert "sotd restart" in json.loads(messages.readline())["error"]
+
+
+@pytest.mark.e2e
+def test_unknown_job_is_refused():
+    engine, theirs = socket.socketpair()
+    with engine, theirs:
+        engine.sendall(encode_request("TryBase"))
+        subprocess.run([sys.executable, "-m", "sot_tui.engine.merges.worker"], stdin=theirs, check=True)
+        assert json.loads(engine.recv(999)) == {"error": "TryBase is no job for this worker"}
 
 
 @pytest.fixture
