@@ -78,7 +78,7 @@ class JsonField(Record):
 def list_json_fields(kind: Any) -> tuple[JsonField, ...]:
     """Return the fields of a dataclass or named tuple, in their order."""
     keys = {name: key for base in reversed(kind.__mro__) for name, key in _KEYS.get(base, {}).items()}
-    zeros = {name for base in kind.__mro__ for name in _NONE_AS_ZERO.get(base, ())}
+    zeros = {*_NONE_AS_ZERO.get(base, ()) for base in kind.__mro__}
     omitted = getattr(kind, "OMITTED_IF_EMPTY", ())
     return tuple(
         JsonField(kind, name, keys.get(name, name), is_required, name in omitted, name in zeros)

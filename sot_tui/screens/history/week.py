@@ -47,7 +47,7 @@ class WeekItem(Record):
 
     @property
     def files(self) -> list[str]:
-        return sorted({name for turn in self.turns for name in turn.files})
+        return sorted({*turn.files for turn in self.turns})
 
     @property
     def searchable_text(self) -> str:

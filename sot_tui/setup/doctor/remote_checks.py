@@ -48,7 +48,7 @@ def check_machines(subject: DoctorCheckInputs) -> list[DoctorFinding]:
         thread.start()
     for thread in threads:
         thread.join()
-    return [finding for machine in added for finding in findings[machine]]
+    return [*findings[machine] for machine in added]
 
 
 def _check_machine(home: CommHome, machine: RemoteMachine) -> list[DoctorFinding]:
