@@ -9,13 +9,12 @@ import re
 from collections.abc import Sequence
 from contextlib import suppress
 
-from msgspec.structs import asdict
-
 from sot_tui.agents import arguments
 from sot_tui.base.json_file import JsonFile, stored_as
 from sot_tui.base.records import Record
 lazy from sot_tui.agents.definition import AgentDefinition, Argv
 lazy from sot_tui.base.disk import Disk
+lazy from sot_tui.base.json_values import encode_value
 
 
 class ModelChoice(Record):
@@ -52,7 +51,7 @@ def read_choice_from_screen(definition: AgentDefinition, lines: Sequence[str]) -
 
 def store_choice(disk: Disk, row_folder: str, agent: str, choice: ModelChoice) -> None:
     """Raises OSError."""
-    _open_file(disk, row_folder, agent).write(asdict(choice))
+    _open_file(disk, row_folder, agent).write(encode_value(choice))
 
 
 def read_stored_choice(disk: Disk, row_folder: str, agent: str) -> ModelChoice | None:

@@ -15,7 +15,7 @@ from sot_tui.base import jsonline, paths
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.records import Record
 lazy from sot_tui.base.disk import Disk
-lazy from sot_tui.base.json_values import decode_stored, encode_value
+lazy from sot_tui.base.json_values import decode_stored, decode_stored_or_none, encode_value
 
 KEY = "format"
 FORMAT = 1
@@ -138,6 +138,13 @@ class JsonFile(Record):
 def stored_as[T](kind: type[T], key: str = "") -> Callable[[dict[str, Any]], T]:
     """Return a `parse` function that decodes a file's field `key`, or else the whole file, as `kind`."""
     return lambda fields: decode_stored(kind, fields[key] if key else fields)
+
+
+def decode_intact_entries[T](kind: type[T], data: object) -> dict[str, T]:
+    """Decode the values of an object as `kind`, and leave out the damaged ones. Anything else has no entries."""
+    entries = decode_stored_or_none(dict[str, object], data) or {}
+    decoded = {key: decode_stored_or_none(kind, entry) for key, entry in entries.items()}
+    return {key: entry for key, entry in decoded.items() if entry is not None}
 
 
 class StateFile[T](Record):

@@ -6,16 +6,14 @@ any refusal other than `not_here`, a timeout, an unknown recipient. A message co
 machine confirmed it. No I/O.
 """
 
-from collections.abc import Iterable, Mapping, Sequence
-from typing import Any
-
-from msgspec.structs import asdict
+from collections.abc import Iterable, Sequence
 
 from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
 from sot_tui.client import endpoints, rpc, topology
 from sot_tui.client.endpoints import SshEndpoint
 from sot_tui.client.topology import MachineTopology, NoRouteToMachine
+lazy from sot_tui.base.json_values import decode_stored_or_none
 
 FORWARD_GRACE_SECS = 1.0
 """Extra time, on top of the lock wait, allowed for a forwarded or offered message (RES-08)."""
@@ -180,19 +178,4 @@ class LinkStatus(Record):
 
 def parse_link_status(payload: object) -> LinkStatus | None:
     """Parse the link status in a daemon's response. Return None if it is missing or malformed."""
-    if not isinstance(payload, dict):
-        return None
-    fields: Mapping[str, Any] = {key: payload.get(key, default) for key, default in asdict(LinkStatus()).items()}
-    texts = (fields["hub"], fields["why"])
-    numbers = (fields["since_s"], fields["next_try_s"])
-    if not all(isinstance(item, str) for item in texts) or not isinstance(fields["up"], bool):
-        return None
-    if not all(isinstance(item, int) and not isinstance(item, bool) for item in numbers):
-        return None
-    lists = {}
-    for key in ("linked", "missing"):
-        value = fields[key]
-        if not isinstance(value, list | tuple) or not all(isinstance(item, str) for item in value):
-            return None
-        lists[key] = tuple(value)
-    return LinkStatus(**{**fields, **lists})
+    return decode_stored_or_none(LinkStatus, payload)

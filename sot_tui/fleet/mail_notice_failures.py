@@ -8,7 +8,7 @@ The file is informational only, and is not part of the mail folder.
 from collections.abc import Mapping
 
 from sot_tui.base import paths
-from sot_tui.base.json_file import JsonFile
+from sot_tui.base.json_file import JsonFile, decode_intact_entries
 from sot_tui.base.json_values import decode_stored_or_none, encode_value
 from sot_tui.fleet.values.mail import MailNoticeFailure
 lazy from sot_tui.comm.home import CommHome
@@ -24,12 +24,10 @@ REWRITE_SECS = 10.0
 def read_mail_notice_failures(home: CommHome, environ: Mapping[str, str]) -> dict[str, MailNoticeFailure]:
     """Return why each agent has not been notified of its mail, by address. Empty if the file is missing or stale."""
     contents = JsonFile(home.disk, paths.mail_notice_failures_path(environ), FILE_LIMIT).read_fields_or_empty()
-    stored = contents.get(home.path)
-    at = contents.get("at")
-    if not isinstance(stored, dict) or not isinstance(at, (int, float)) or home.clock.now() - at > FRESH_SECS:
+    written_at = decode_stored_or_none(float, contents.get("at"))
+    if written_at is None or home.clock.now() - written_at > FRESH_SECS:
         return {}
-    failures = {handle: decode_stored_or_none(MailNoticeFailure, value) for handle, value in stored.items()}
-    return {handle: failure for handle, failure in failures.items() if failure is not None}
+    return decode_intact_entries(MailNoticeFailure, contents.get(home.path))
 
 
 def write_mail_notice_failures(

@@ -9,8 +9,8 @@ from collections.abc import Mapping
 
 from sot_tui.base import paths
 from sot_tui.base.errors import UnreadableError
-from sot_tui.base.json_file import JsonFile
-from sot_tui.base.json_values import decode_stored_or_none, encode_value
+from sot_tui.base.json_file import JsonFile, decode_intact_entries
+from sot_tui.base.json_values import encode_value
 from sot_tui.base.records import Record
 from sot_tui.fleet.values.attention import AgentStateWhenSnoozed
 lazy from sot_tui.comm.home import CommHome
@@ -33,9 +33,7 @@ def read_snoozes(home: CommHome, environ: Mapping[str, str]) -> StoredSnoozes:
         stored = _snooze_file(home, environ).read_or_default_only_if_missing(lambda fields: fields.get(home.path), None)
     except UnreadableError as error:
         return StoredSnoozes(frozendict(), error.message)
-    entries = stored.items() if isinstance(stored, dict) else ()
-    parsed = {handle: decode_stored_or_none(AgentStateWhenSnoozed, snooze) for handle, snooze in entries}
-    return StoredSnoozes(frozendict({handle: snooze for handle, snooze in parsed.items() if snooze is not None}))
+    return StoredSnoozes(frozendict(decode_intact_entries(AgentStateWhenSnoozed, stored)))
 
 
 def write_snoozes(home: CommHome, environ: Mapping[str, str], by_handle: Mapping[str, AgentStateWhenSnoozed]) -> str:

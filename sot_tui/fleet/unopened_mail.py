@@ -8,7 +8,7 @@ state folder, outside the mail folder. If it is unreadable, mail is still access
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
-from sot_tui.base.json_file import JsonFile
+from sot_tui.base.json_file import JsonFile, decode_intact_entries
 from sot_tui.base.json_values import decode_stored_or_none
 from sot_tui.comm import cursor, frames
 from sot_tui.fleet.values.mail import InboxSummary, MailCountStatus
@@ -37,13 +37,8 @@ class UnopenedMessage(NamedTuple):
 def read_unopened_messages(home: CommHome, own_state: str) -> dict[str, tuple[UnopenedMessage, ...]]:
     """Read the messages that were listed but not opened, by recipient address and in inbox order."""
     stored = _unopened_file(home, own_state).read_fields_or_empty().get(home.disk.real_path(home.path))
-    if not isinstance(stored, dict):
-        return {}
-    return {
-        handle: tuple(filter(None, map(_parse_unopened_message, rows)))
-        for handle, rows in stored.items()
-        if isinstance(rows, list)
-    }
+    by_handle = decode_intact_entries(tuple[object, ...], stored)
+    return {handle: tuple(filter(None, map(_parse_unopened_message, rows))) for handle, rows in by_handle.items()}
 
 
 def write_unopened_messages(home: CommHome, own_state: str, by_handle: Mapping[str, Sequence[UnopenedMessage]]) -> None:

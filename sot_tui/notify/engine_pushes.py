@@ -10,10 +10,10 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from itertools import starmap
 from typing import Any
 
-from msgspec.structs import asdict
+from msgspec.structs import astuple
 
 from sot_tui.base.clock import format_age
-from sot_tui.base.json_values import decode_stored
+from sot_tui.base.json_values import decode_stored, encode_value
 from sot_tui.base.records import Record
 from sot_tui.comm import frames
 from sot_tui.fleet.values.registry_lock import RegistryLockPhase, RegistryLockState
@@ -290,7 +290,8 @@ def make_placeholder_event_for_log(about: str, key: str) -> NotifyEvent:
 
 def encode_push_queue_state(queue: PushQueueState) -> dict[str, Any]:
     """Convert the push queue to JSON data. An inbox line's fingerprint is stored as a pair."""
-    return {**asdict(queue), "waiting": [asdict(push) for push in queue.waiting]}
+    mail = {handle: [astuple(mark) for mark in marks] for handle, marks in queue.mail.items()}
+    return {**encode_value(queue), "mail": mail}
 
 
 def decode_push_queue_state(data: Any) -> PushQueueState:

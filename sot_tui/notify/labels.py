@@ -17,11 +17,9 @@ import re
 import stat
 from threading import Lock
 
-from msgspec.structs import asdict
-
 from sot_tui.base import jsonline, paths
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.json_values import JsonDecodingError, decode_value
+from sot_tui.base.json_values import JsonDecodingError, decode_value, encode_value
 from sot_tui.base.records import Record
 from sot_tui.notify import event as events, text
 from sot_tui.notify.event import NotifyEvent
@@ -208,7 +206,7 @@ class SessionLabelStore:
         disk = self._home.disk
         procs = self._home.procs
         folder = f"{self._state_dir}/{FOLDER}"
-        data = jsonline.encode_compact(asdict(record)).encode()
+        data = jsonline.encode_compact(encode_value(record)).encode()
         try:
             paths.make_folder(disk, folder)
             if not _has_private_label_folder(self._home, self._state_dir, folder):

@@ -13,8 +13,6 @@ import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 
-from msgspec.structs import asdict
-
 from sot_tui.base import config, jsonline, paths
 from sot_tui.base.clock import wait_until
 from sot_tui.base.config import Config
@@ -23,7 +21,7 @@ from sot_tui.base.records import Record
 from sot_tui.notify import decision_log, text
 from sot_tui.notify.decide import BLOCKED, DONE, INFO, PushNotification
 from sot_tui.notify.decision_log import PushSendResult
-lazy from sot_tui.base.json_values import decode_stored
+lazy from sot_tui.base.json_values import decode_stored, encode_value
 lazy from sot_tui.comm.home import CommHome
 lazy from sot_tui.notify import engine_pushes
 
@@ -136,7 +134,7 @@ class HeldPushQueue:
 
     def queue_for_digest(self, notice: PushNotification) -> bool:
         """Queue a push for the digest. Return whether that succeeded."""
-        line = jsonline.encode_compact(asdict(notice)).encode("utf-8", "replace")
+        line = jsonline.encode_compact(encode_value(notice)).encode("utf-8", "replace")
         try:
             paths.make_folder(self._home.disk, self._state_dir)
             with self._try_lock(WAIT_SECS) as is_locked:

@@ -9,11 +9,10 @@ from contextlib import suppress
 lazy from email.utils import parsedate_to_datetime
 lazy from zlib import crc32
 
-from msgspec.structs import asdict
-
 from sot_tui.base.clock import format_age
 from sot_tui.base.json_file import JsonFile, stored_as
 from sot_tui.base.records import Record
+lazy from sot_tui.base.json_values import encode_value
 lazy from sot_tui.comm.home import CommHome
 lazy from sot_tui.notify.settings import PushTarget
 
@@ -70,7 +69,7 @@ class RateLimitFile:
     def write(self, pause: RateLimitPause) -> bool:
         """Save the rate limit pause for other processes to read. Return whether that succeeded."""
         with suppress(OSError):
-            self._file.write(asdict(pause))
+            self._file.write(encode_value(pause))
             return True
         return False
 

@@ -10,13 +10,12 @@ from contextlib import suppress
 from enum import Enum
 lazy from hashlib import sha256
 
-from msgspec.structs import asdict
-
 from sot_tui.base import paths
 from sot_tui.base.json_file import JsonFile, stored_as
 from sot_tui.base.records import Record
 from sot_tui.notify import settings
 from sot_tui.notify.settings import PushTarget
+lazy from sot_tui.base.json_values import encode_value
 lazy from sot_tui.comm.home import CommHome
 
 NOTIFYD = "notifyd"
@@ -102,7 +101,7 @@ def _write_sender_record(
     record = _SenderRecord(pid, start, process_kind, mark, paths.settings_file(environ), managed)
     file = JsonFile(home.disk, path, _RECORD_BYTES)
     if file.read_or_default(stored_as(_SenderRecord), None) != record:
-        file.write(asdict(record))
+        file.write(encode_value(record))
 
 
 def _read_sender_record(

@@ -12,10 +12,9 @@ the event itself, exactly once (NAK-09). There are no retries.
 import socket
 from typing import Any
 
-from msgspec.structs import asdict
-
 from sot_tui.base import jsonline, peers
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.json_values import JsonDecodingError, decode_value, encode_value
 from sot_tui.base.records import Record
 from sot_tui.notify import event as events
 from sot_tui.notify.event import NotifyEvent
@@ -30,9 +29,6 @@ DUPLICATE = "duplicate"
 REJECTED = "rejected"
 
 _STATUSES = (ACCEPTED, DUPLICATE, REJECTED)
-_EVENT_KEYS = frozenset(NotifyEvent.__struct_fields__)
-_KEYS = frozenset({"event", "workspace"})
-_DRY_RUN = "dry_run"
 BUDGET_SECS = 0.25
 """The total time for connecting, sending and reading the reply (NAK-07)."""
 
@@ -63,23 +59,18 @@ class NotifyRequestFrame(Record):
 
 def decode_request_frame(line: bytes) -> NotifyRequestFrame:
     """Parse a request line, including its newline. Raises InvalidNotifyRequest."""
-    fields = parse_json_line(line, LINE_BYTES)
-    if fields is None or not (_KEYS <= fields.keys() <= _KEYS | {_DRY_RUN}):
-        raise InvalidNotifyRequest
-    event_fields = fields["event"]
-    if not isinstance(event_fields, dict) or event_fields.keys() != _EVENT_KEYS:
-        raise InvalidNotifyRequest
-    return _validate_frame(
-        NotifyRequestFrame(NotifyEvent(**event_fields), fields["workspace"], fields.get(_DRY_RUN, False))
-    )
+    try:
+        return _validate_frame(decode_value(NotifyRequestFrame, parse_json_line(line, LINE_BYTES)))
+    except JsonDecodingError as error:
+        raise InvalidNotifyRequest from error
 
 
 def encode_request_frame(frame: NotifyRequestFrame) -> bytes:
     """Encode a request as a JSON line. Raises InvalidNotifyRequest if the daemon would reject it."""
     _validate_frame(frame)
-    fields: dict[str, object] = {"event": asdict(frame.event), "workspace": frame.workspace}
-    if frame.dry_run:
-        fields[_DRY_RUN] = True
+    fields = encode_value(frame)
+    if not frame.dry_run:
+        del fields["dry_run"]
     line = _encode_json_line(fields)
     if len(line) > LINE_BYTES:
         raise InvalidNotifyRequest

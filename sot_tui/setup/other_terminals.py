@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 
 from sot_tui.base import about, paths, program
 from sot_tui.base.errors import RefusedError, SotError, describe_error
-from sot_tui.base.json_file import JsonFile, stored_as
+from sot_tui.base.json_file import StateFile
 from sot_tui.base.records import Record
 from sot_tui.hooks import disabled_hooks, hook_entries, install_targets, plugin, settings, skills, status_line
 from sot_tui.hooks.install_targets import InstallTarget
@@ -326,18 +326,16 @@ def _list_manual_steps(home: CommHome, environ: Mapping[str, str], done: list[Ac
     return tuple(dict.fromkeys(filter(None, steps)))
 
 
-def _setup_record_path(environ: Mapping[str, str]) -> str:
-    return f"{paths.tui_state_folder(environ)}/setup.json"
+_SETUP_FILE = StateFile("setup.json", tuple[str, ...], "created")
 
 
 def _read_paths_created_by_setup(home: CommHome, environ: Mapping[str, str]) -> set[str]:
     """Return the paths that `setup` created. Empty if its record cannot be read, so that nothing is removed."""
-    file = JsonFile(home.disk, _setup_record_path(environ))
-    return set(file.read_or_default(stored_as(tuple[str, ...], "created"), ()))
+    return set(_SETUP_FILE.load_or_empty(home.disk, environ))
 
 
 def _update_paths_created_by_setup(home: CommHome, environ: Mapping[str, str], path: str, *, created: bool) -> None:
     before = _read_paths_created_by_setup(home, environ)
     after = before | {path} if created else before - {path}
     if after != before:
-        JsonFile(home.disk, _setup_record_path(environ)).write_or_raise_user_error({"created": sorted(after)})
+        _SETUP_FILE.save(home.disk, environ, tuple(sorted(after)))

@@ -11,7 +11,7 @@ from contextlib import suppress
 
 from sot_tui.agents import arguments, catalog
 from sot_tui.base import jsonline
-from sot_tui.base.json_file import StateFile
+from sot_tui.base.json_file import StateFile, decode_intact_entries
 from sot_tui.base.json_values import decode_stored_or_none
 from sot_tui.base.records import Record
 lazy from sot_tui.comm.home import CommHome
@@ -113,12 +113,9 @@ def _change_project_defaults(
 
 def _parse_project_defaults(entry: object) -> LastUsedAgentAndArguments:
     fields = entry if isinstance(entry, dict) else {}
-    stored = decode_stored_or_none(dict[str, object], fields.get("arguments")) or {}
-    decoded = {agent: decode_stored_or_none(tuple[str, ...], args) for agent, args in stored.items()}
-    by_agent = {agent: args for agent, args in decoded.items() if args is not None}
     return LastUsedAgentAndArguments(
         jsonline.get_str(fields, "agent"),
-        by_agent,
+        decode_intact_entries(tuple[str, ...], fields.get("arguments")),
         fields.get("worktree") is True,
         fields.get("sandbox") is True,
         decode_stored_or_none(tuple[str, ...], fields.get("passed_trials")) or (),

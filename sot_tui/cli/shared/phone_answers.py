@@ -3,8 +3,6 @@
 import os
 from contextlib import suppress
 
-from msgspec.structs import asdict
-
 from sot_tui.base import user_input
 from sot_tui.base.errors import ExitCode, RefusedError, UsageError
 from sot_tui.base.json_file import JsonFile
@@ -15,6 +13,7 @@ from sot_tui.identity import user_check
 from sot_tui.notify import decision_log, engine_pushes, settings
 from sot_tui.notify.decide import INFO, PushNotification
 from sot_tui.notify.phone import switch
+lazy from sot_tui.base.json_values import encode_value
 lazy from sot_tui.notify import sender
 lazy from sot_tui.notify.phone import button_registry, buttons, listener
 
@@ -109,7 +108,7 @@ def _enable_phone_answers(home: CommHome, target: settings.PushTarget | None, *,
         raise RefusedError(
             f"the test notification was not delivered ({sender.explain_send_failure(sent)}); nothing was changed"
         )
-    JsonFile(home.disk, switch.get_phone_answer_settings_path(os.environ)).write(asdict(setting))
+    JsonFile(home.disk, switch.get_phone_answer_settings_path(os.environ)).write(encode_value(setting))
     # A new entry in this log makes the daemon reload the setting.
     decision_log.log_engine_push_result(home, base, engine_pushes.TEST, notice, sent)
     print_result(warning)

@@ -14,8 +14,6 @@ from sot_tui.agents.sessions.session import REVIEW_COPIES
 from sot_tui.agents.transcripts.reading.entries import PROMPT
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError, SotError, describe_error
-from sot_tui.base.json_file import JsonFile
-from sot_tui.base.json_values import encode_value
 from sot_tui.engine.checks.store import CheckStore
 from sot_tui.engine.client import EventTopic
 from sot_tui.engine.features import add_service
@@ -155,7 +153,7 @@ class ReviewerService:
     async def run(self, mark_healthy: Callable[[], None]) -> None:
         """Start the reviews that are due, until cancelled."""
         core = self._core
-        core.update_fleet(reviews=await self._in_thread(reviews.read_reviews, core.home, core.environ))
+        core.update_fleet(reviews=await self._in_thread(reviews.REVIEW_FILE.load, core.home.disk, core.environ))
         if core.fleet.reviews:  # a power failure leaves copies behind
             await self._in_thread(shutil.rmtree, self._scratch, ignore_errors=True)
         stop_listening = core.subscribe_to_changes(lambda: self._changed.set() if core.fleet.reviews else None)
@@ -298,9 +296,8 @@ class ReviewerService:
         if core.fleet.reviews.get(folder) == review:
             return
         updated = {key: value for key, value in {**core.fleet.reviews, folder: review}.items() if value}
-        file = JsonFile(core.home.disk, reviews.reviews_file_path(core.environ))
         try:
-            await self._in_thread(file.write, {"reviews": encode_value(updated)})
+            await self._in_thread(reviews.REVIEW_FILE.write, core.home.disk, core.environ, updated)
         except OSError as error:
             raise RefusedError(f"the review could not be saved: {error.strerror}") from error
         core.update_fleet(reviews=updated)

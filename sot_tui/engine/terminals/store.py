@@ -13,6 +13,7 @@ lazy import tomlkit
 
 from sot_tui.agents import catalog
 from sot_tui.base import json_file, paths, text_encoding, toml_file
+from sot_tui.base.jsonline import get_str
 from sot_tui.comm import names
 from sot_tui.engine.terminals.row import Row
 from sot_tui.fleet.reading.stored_terminals import read_stored_terminal_ids
@@ -73,8 +74,7 @@ class TerminalRecordStore:
         disk = self._home.disk
         paths.make_folder(disk, self._folder)
         path = self._record_file_path(row.slug)
-        temp_path = f"{self._folder}/.{row.slug}.{self._home.procs.pid()}.{self._home.procs.next_temp_file_number()}"
-        disk.replace(temp_path, path, format_terminal_record(row, self._other_tables.get(row.slug, "")).encode())
+        disk.write_atomically(path, format_terminal_record(row, self._other_tables.get(row.slug, "")).encode())
         disk.flush_folder(self._folder)
 
     def remove(self, row: Row) -> None:
@@ -113,38 +113,38 @@ def parse_terminal_record(text: str, slug: str) -> Row:
         raise ValueError(error.strerror) from error
     command = _get_string_list(own, "command")
     extra = _get_string_list(own, "arguments")
-    row_id = _get_string(data, "workspace_id")
+    row_id = get_str(data, "workspace_id")
     if not row_id or not names.is_file_safe_handle(row_id):
         raise ValueError("it has no workspace_id")
-    if _get_string(data, "slug") != slug:
+    if get_str(data, "slug") != slug:
         raise ValueError(f"its slug is not {slug}")
-    root = _get_string(data, "project_root")
+    root = get_str(data, "project_root")
     if not root.startswith("/") or "\0" in root:
         raise ValueError("its project_root is no absolute path")
     default_definition = catalog.DEFAULT if data.get("autostart_claude") is True else catalog.SHELL
-    agent = _get_string(data, "agent") or default_definition.key
+    agent = get_str(data, "agent") or default_definition.key
     if not names.is_file_safe_handle(agent):
         raise ValueError("its agent is no agent's name")
     created = data.get("created", 0)
-    handle = _get_string(data, "agent_handle")
-    name = _get_string(data, "agent_name")
+    handle = get_str(data, "agent_handle")
+    name = get_str(data, "agent_name")
     return Row(
         id=row_id,
         slug=slug,
-        label=_get_string(data, "label") or slug,
+        label=get_str(data, "label") or slug,
         root=root,
         created=created if isinstance(created, int) else 0,
         agent=agent,
         agent_name=name if names.is_file_safe_handle(name) else "",
         agent_handle=handle if names.is_file_safe_handle(handle) else "",
-        task=_get_string(data, "task"),
-        title=_get_string(own, "title"),
-        account=_get_string(data, "account"),
+        task=get_str(data, "task"),
+        title=get_str(own, "title"),
+        account=get_str(data, "account"),
         command=command,
         arguments=extra,
-        program=_get_string(own, "program"),
-        folder=_get_string(own, "folder"),
-        beside=_get_string(own, "beside"),
+        program=get_str(own, "program"),
+        folder=get_str(own, "folder"),
+        beside=get_str(own, "beside"),
         is_shared=own.get("shared") is True,
     )
 
@@ -214,11 +214,6 @@ def resolve_duplicate_addresses(rows: list[Row], registered: Mapping[str, str]) 
         else row
         for row in rows
     ]
-
-
-def _get_string(data: dict[str, Any], key: str) -> str:
-    value = data.get(key, "")
-    return value if isinstance(value, str) else ""
 
 
 def _get_string_list(table: dict[str, Any], key: str) -> tuple[str, ...]:

@@ -1,12 +1,9 @@
 """The state of a review by an agent, its wording, and its file `tui/reviewers.json`, which only the engine writes."""
 
-from collections.abc import Mapping
-
 from sot_tui.agents import catalog
 from sot_tui.base.json_file import StateFile
 from sot_tui.base.records import Record
 lazy from sot_tui.agents.sessions.session import Session
-lazy from sot_tui.comm.home import CommHome
 lazy from sot_tui.git.status import GitStatus
 
 AFTER_CHECK = "after_check"
@@ -93,11 +90,3 @@ def review_as_json(review: AgentReview | None) -> dict[str, object] | None:
 
 REVIEW_FILE = StateFile("reviewers.json", dict[str, AgentReview], "reviews")
 """By folder."""
-
-
-def reviews_file_path(environ: Mapping[str, str]) -> str:
-    return REVIEW_FILE.get_path(environ)
-
-
-def read_reviews(home: CommHome, environ: Mapping[str, str]) -> dict[str, AgentReview]:
-    return REVIEW_FILE.load(home.disk, environ)

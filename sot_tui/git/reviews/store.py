@@ -10,8 +10,6 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
-from msgspec.structs import asdict
-
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError, UnreadableError
@@ -22,6 +20,7 @@ from sot_tui.git import repos
 from sot_tui.git.outcomes.folder_ids import ensure_folder_id, read_folder_id
 from sot_tui.git.outcomes.task_records import read_task_records
 from sot_tui.git.reviews.values import ReviewComment, ReviewedVersion
+lazy from sot_tui.base.json_values import encode_value
 
 MAX_VIEWED_MARKS = 10_000
 _SEEN = "seen.json"
@@ -141,7 +140,7 @@ class ReviewStore:
         if not (comment.id.isascii() and comment.id.isdecimal()):
             raise RefusedError("a comment's id must be a number")
         if comment.text.strip():
-            self._write_review_file(f"{comment.id}.json", asdict(comment))
+            self._write_review_file(f"{comment.id}.json", encode_value(comment))
         else:
             self._remove_review_file(f"{comment.id}.json")
 
@@ -150,7 +149,7 @@ class ReviewStore:
 
     def save_last_reviewed_version(self, version: ReviewedVersion) -> None:
         """Record what the user has looked at, so that the next review can show only what is new."""
-        self._write_review_file(_SEEN, asdict(version))
+        self._write_review_file(_SEEN, encode_value(version))
 
     def load_viewed_marks(self) -> tuple[str, ...]:
         """Return the fingerprints of the file changes that the user has marked as viewed, oldest first."""
@@ -183,7 +182,7 @@ class ReviewStore:
             with suppress(OSError):
                 stamp = stamp.replace(worktree_id=ensure_folder_id(os.path.dirname(stamp.marker)))
         if stamp:
-            JsonFile(self._disk, path).write(asdict(stamp))
+            JsonFile(self._disk, path).write(encode_value(stamp))
         JsonFile(self._disk, f"{self._review_folder}/{name}").write(fields)
 
     def _remove_review_file(self, name: str) -> None:
