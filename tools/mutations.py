@@ -190,7 +190,7 @@ MUTATIONS = (
             "if box.is_scrolled or box.has_more_below:",
             "if False:"),
     _prompt("a narrow terminal is accepted",
-            "if count_new_mail_notice_rows(screen.columns - box.left - 2) > MAX_ROWS:",
+            "if count_notice_rows(screen.columns - box.left - 2) > MAX_ROWS:",
             "if False:"),
     _prompt("a subagent's view counts as the main one", "if marked and not (", "if False and not ("),
     _prompt("a subagent's hint is ignored", "if _OTHER_AGENT.search(shown):", "if False:"),

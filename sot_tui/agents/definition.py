@@ -246,7 +246,7 @@ class AgentDefinition(Record):
     timeouts_per_second: int = 1
     """The unit of a hook's timeout in the agent's settings: 1 for seconds, 1000 for milliseconds."""
     extension: str = ""
-    """The install path, in the config folder, of a script from `files/` that watches the mail signal file."""
+    """The install path, in the config folder, of a script from `files/` that watches the signal file."""
     hook_hides_dialog: bool = False
     """The agent shows no dialog while a hook waits, so the hook may only wait in away mode."""
     shows_blocked_stop: bool = False

@@ -90,7 +90,7 @@ def explain_agent_state(fleet: Fleet, agent: AgentView, now: float) -> tuple[Sta
         lines.append(StateExplanationLine(_NOTICE_FAILURE_LABEL, _describe_mail_notice_failure(notice_failure, now)))
     lines += _explain_location(agent)
     if agent.is_registered and not has_session_ended(agent, now):
-        method = notice_policy.describe_notification_method(agent)
+        method = notice_policy.describe_notice_method(agent)
         if method:
             lines.append(StateExplanationLine("alerted by", method))
     return tuple(lines)
@@ -120,7 +120,7 @@ def find_mail_notice_failure(fleet: Fleet, agent: AgentView) -> MailNoticeFailur
     if failure is None:
         return None
     has_channel = bool(agent.session and agent.session.channel)
-    if notice_policy.is_notified_by_typed_prompt(agent) or not has_channel:
+    if notice_policy.is_notified_by_typing(agent) or not has_channel:
         return failure
     return None
 

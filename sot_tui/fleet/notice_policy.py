@@ -1,9 +1,4 @@
-"""Chooses how an agent is told about new mail. Shared by the engine and `explain`. No I/O.
-
-If the agent runs in one of sot-tui's terminals and supports it, a fixed wake-up line is typed at its prompt. Otherwise
-the agent program's own mechanism is used: a file that it watches, its server or its queue. That mechanism is also the
-fallback when the line cannot be typed. An agent with a server is also told within a running turn.
-"""
+"""Chooses how an agent is notified of mail (see `engine/wake/`). Shared by the engine and `explain`. No I/O."""
 
 from sot_tui.agents import catalog
 from sot_tui.agents.report import BLOCKED, ERROR, IDLE, WORKING
@@ -20,7 +15,7 @@ _CHANNEL_LABELS = {BY_SIGNAL_FILE: "a hook", BY_SERVER: "its server", BY_QUEUE: 
 _AFTER_STOP = "If you stop a turn, it is not notified until your next prompt"
 
 
-def is_notified_by_typed_prompt(agent: AgentView) -> bool:
+def is_notified_by_typing(agent: AgentView) -> bool:
     """Return whether the agent is notified of mail primarily by typing a line into its terminal."""
     return agent.row is not None and agent.row.is_woken
 
@@ -30,17 +25,17 @@ def does_new_mail_start_turn(agent: AgentView) -> bool:
     has_channel = bool(agent.is_registered and agent.session and agent.session.channel)
     if agent.task:  # a planned task has no channel while it rests, or while it is being resumed
         has_channel = has_channel or bool(catalog.get_agent_definition(agent.kind).server)
-    return has_channel or is_notified_by_typed_prompt(agent)
+    return has_channel or is_notified_by_typing(agent)
 
 
-def find_sessions_notifiable_without_typing(fleet: Fleet) -> dict[str, Session]:
-    """Return the sessions that can be told of new mail without typing into their terminal, keyed by mail address."""
+def find_sessions_with_channel(fleet: Fleet) -> dict[str, Session]:
+    """Return the sessions that can be notified without typing into their terminal, keyed by mail address."""
     agents = (agent for agent in get_roster(fleet) if agent.is_registered) if fleet.sessions else ()
     return {agent.address: agent.session for agent in agents if agent.session and agent.session.channel}
 
 
-def can_notification_start_turn(session: Session, *, in_turn: bool) -> bool:
-    """Return whether a session is idle, so that a mail notification may start a new turn in it.
+def can_notice_start_turn(session: Session, *, in_turn: bool) -> bool:
+    """Return whether a session is idle, so that a notice may start a new turn in it.
 
     False if a turn is running or was interrupted, if a dialog is open, or if the session's terminal may have closed or
     switched to another conversation. `in_turn` says whether the flag file that marks a running turn exists. For Claude
@@ -51,8 +46,8 @@ def can_notification_start_turn(session: Session, *, in_turn: bool) -> bool:
     return is_over and not in_turn and not report.is_blocked and report.kind != INTERRUPTED and not session.maybe_left
 
 
-def can_notification_join_turn(session: Session) -> bool:
-    """Return whether a session is in a turn, and has a server that can add a mail notification to that turn."""
+def can_notice_join_turn(session: Session) -> bool:
+    """Return whether a session is in a turn, and has a server that can add a notice to that turn."""
     return session.channel == BY_SERVER and session.report.state in {WORKING, BLOCKED} and not session.maybe_left
 
 
@@ -73,12 +68,12 @@ def find_stalled_mail(fleet: Fleet, agent: AgentView, now: float) -> MailNoticeF
     return fleet.stalled_mail[agent.address]
 
 
-def describe_notification_method(agent: AgentView) -> str:
+def describe_notice_method(agent: AgentView) -> str:
     """Describe how an agent is notified of mail. Returns "" if nothing is known about its session."""
     session = agent.session
     row = agent.row
     channel = _CHANNEL_LABELS.get(session.channel, "") if session else ""
-    if is_notified_by_typed_prompt(agent):
+    if is_notified_by_typing(agent):
         return (
             f"a line typed into its terminal; {channel} is used if your draft is in the way"
             if channel

@@ -7,32 +7,32 @@ import os
 from collections.abc import Mapping
 
 from sot_tui.agents import catalog
-from sot_tui.agents.channels import mail_signals
+from sot_tui.agents.channels import signal_files
 from sot_tui.agents.sessions import handle_links
 from sot_tui.base import processes
-from sot_tui.identity import announced_mail
+from sot_tui.comm import notice_claims
 lazy from sot_tui.comm.home import CommHome
 lazy from sot_tui.hooks.hook_input import HookInput
 
 
-def set_up_new_mail_signal_file(home: CommHome, state: Mapping[str, str], event: HookInput) -> dict[str, object]:
+def set_up_signal_file(home: CommHome, state: Mapping[str, str], event: HookInput) -> dict[str, object]:
     """Create the file that signals new mail to a session, and return hook output that tells the agent to watch it.
 
-    After `/clear`, the new session keeps the old session's record of which mail it was already told about. It also
-    keeps the flag that marks a turn as unfinished, which is still set if the user interrupted the turn with Esc.
+    After `/clear`, the new session keeps the old session's claim. It also keeps the flag that marks a turn as
+    unfinished, which is still set if the user interrupted the turn with Esc.
     """
-    signal_file = mail_signals.get_mail_signal_file(home, state, event.session_id)
+    signal_file = signal_files.get_signal_file(home, state, event.session_id)
     previous_session = signal_file.create(handle_links.find_ancestor_agent(home.procs.pid())[0])
     if previous_session and event.get_str("source") == "clear":
-        announced_mail.copy_last_notice_record(home, previous_session, event.session_id)
-        if mail_signals.get_mail_signal_file(home, state, previous_session).has_flag_file(mail_signals.TURN):
-            signal_file.create_flag_file(mail_signals.TURN)
+        notice_claims.copy_claim(home, previous_session, event.session_id)
+        if signal_files.get_signal_file(home, state, previous_session).has_flag_file(signal_files.TURN):
+            signal_file.create_flag_file(signal_files.TURN)
     name = event.get_str("hook_event_name") or "SessionStart"
     return {"hookSpecificOutput": {"hookEventName": name, "watchPaths": [signal_file.path]}}
 
 
-def mark_mail_announced_if_notice_due(home: CommHome, handle: str, event: HookInput) -> bool:
-    """Return whether to notify the agent of new mail now, and if so mark that mail as announced.
+def claim_mail_if_notice_is_due(home: CommHome, handle: str, event: HookInput) -> bool:
+    """Return whether to notify the agent of new mail now, and if so claim that mail.
 
     Subagents, and agents started by another agent, are never notified.
     """
@@ -43,14 +43,14 @@ def mark_mail_announced_if_notice_due(home: CommHome, handle: str, event: HookIn
         or event.is_field_true("is_interrupt")
     ):
         return False
-    count = announced_mail.count_unread_if_not_yet_notified(home, handle, event.session_id)
+    count = notice_claims.count_unread_if_unclaimed(home, handle, event.session_id)
     if (
         count is None
         or _was_started_by_another_agent(home.procs.pid())
         or handle_links.is_handle_used_by_other_agent(home, os.environ, handle)
     ):
         return False
-    return announced_mail.try_claim_unread_mail_notice(home, event.session_id, count)
+    return notice_claims.try_claim(home, event.session_id, count)
 
 
 def build_mail_notice_hook_output(event: HookInput) -> dict[str, object]:
@@ -59,7 +59,7 @@ def build_mail_notice_hook_output(event: HookInput) -> dict[str, object]:
     If the event has no name, as with Copilot CLI, the text is not wrapped in `hookSpecificOutput`.
     """
     name = event.get_str("hook_event_name")
-    context: dict[str, object] = {"additionalContext": announced_mail.NOTICE}
+    context: dict[str, object] = {"additionalContext": notice_claims.NOTICE}
     return {"hookSpecificOutput": {"hookEventName": name, **context}} if name else context
 
 

@@ -16,7 +16,7 @@ from sot_tui.agents.sessions import handle_links
 from sot_tui.agents.sessions.session import CachedFileReader
 from sot_tui.base import processes, start_lock
 from sot_tui.client import hook_to_engine
-lazy from sot_tui.agents.channels.mail_signals import NewMailSignalFile
+lazy from sot_tui.agents.channels.signal_files import SignalFile
 lazy from sot_tui.agents.definition import AgentDefinition
 lazy from sot_tui.comm.home import CommHome
 lazy from sot_tui.hooks.hook_input import HookInput
@@ -42,7 +42,7 @@ class PermissionDialogWatcher:
         home: CommHome,
         environ: Mapping[str, str],
         definition: AgentDefinition,
-        signal_file: NewMailSignalFile,
+        signal_file: SignalFile,
         event: HookInput,
     ) -> None:
         self._home = home

@@ -18,12 +18,12 @@ from sot_tui.base.errors import SotError
 from sot_tui.base.records import Record
 from sot_tui.comm import inbox, questions, scratch
 from sot_tui.comm.facts import StatusSubcommand
+from sot_tui.comm.notice_claims import get_claim_file_name
 from sot_tui.comm.registry import RegistryWriteFailed
 from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.comm.scratch import StagedScratchFile
 from sot_tui.hooks import stop_feedback, turn_report
 from sot_tui.identity import entry_updates, turns
-from sot_tui.identity.announced_mail import mail_notice_record_file_name
 from sot_tui.identity.entry_updates import StatusUpdate
 lazy from sot_tui.agents.sessions import handle_links
 lazy from sot_tui.client import replying
@@ -50,7 +50,7 @@ class TurnEndEvent(Record):
     hold_limit: int = DEFAULT_HOLD_LIMIT
     """How many consecutive holds the agent allows; 0 or less means no limit."""
     notified_after_turn: bool = False
-    """Whether another channel announces new mail after the turn, so that the turn need not be held for it."""
+    """Whether a channel gives notice of new mail after the turn, so that the turn need not be held for it."""
     is_other_agents_handle: bool = False
     """Whether the handle, and therefore the mail, belongs to another running agent."""
 
@@ -80,7 +80,7 @@ class _ReasonToContinueTurn(Record):
     state_files: tuple[tuple[str, str], ...] = ()
     """The (name, contents) of scratch files that prevent the same notice from holding another turn."""
     note: str = ""
-    announced_up_to: int = 0
+    claimed_up_to: int = 0
     """The last inbox line that the session has been notified of."""
 
 
@@ -109,15 +109,15 @@ def decide_whether_turn_may_end(
     if end.is_other_agents_handle:
         mail = _ReasonToContinueTurn("")
     else:
-        mail = _build_notice_of_unannounced_mail(home, context.name, end.session)
+        mail = _build_notice_of_unclaimed_mail(home, context.name, end.session)
     notes: tuple[str, ...] = (mail.note,) if mail.note else ()
     earlier_notices = _read_stop_hook_notices_for_turn(home, end)
-    # Another channel can announce mail after the turn, but only this hook reports an inbox error.
-    is_only_mail = [name for name, _ in mail.state_files] == [mail_notice_record_file_name(end.session)]
+    # A channel can give the notice after the turn, but only this hook reports an inbox error.
+    is_only_mail = [name for name, _ in mail.state_files] == [get_claim_file_name(end.session)]
     is_deferred = end.notified_after_turn and is_only_mail
     # A question that the session has not been notified of yet belongs to its next turn.
     unanswered = [] if end.is_other_agents_handle else _read_unanswered_mail_questions(home, context.name)
-    open_questions = [question for question in unanswered if question.read or question.line <= mail.announced_up_to]
+    open_questions = [question for question in unanswered if question.read or question.line <= mail.claimed_up_to]
     notice = mail if mail.reason and not is_deferred else _build_question_reminder(home, context.name, open_questions)
     # Past its limit, the agent would end the turn anyway, and the end would go unrecorded.
     is_at_limit = 0 < end.hold_limit <= len(earlier_notices)
@@ -164,8 +164,8 @@ def decide_turn_end_without_registry(
 ) -> ContinueTurnDecision | AllowTurnEndDecision:
     """Decide whether an agent's turn may end, when the registry cannot be read.
 
-    If the agent has unread mail, it is told so and made to continue, but only once. The mail is not marked as
-    announced, so the agent still gets the usual notice later.
+    If the agent has unread mail, it is told so and made to continue, but only once. The mail is not claimed,
+    so the agent still gets the usual notice later.
     """
     if end.is_other_agents_handle or scratch.file_exists(home, _registry_error_marker_file_name(end)):
         return AllowTurnEndDecision()
@@ -210,10 +210,10 @@ def _record_stop_hook_start(home: CommHome, context: SessionIdentity) -> None:
     )
 
 
-def _build_notice_of_unannounced_mail(home: CommHome, handle: str, session: str) -> _ReasonToContinueTurn:
+def _build_notice_of_unclaimed_mail(home: CommHome, handle: str, session: str) -> _ReasonToContinueTurn:
     """Return a notice about any unread mail or inbox error that this session has not been told of yet."""
     error_file = f"lock-fault-{handle}.{session}.tick"
-    mail_file = mail_notice_record_file_name(session)
+    mail_file = get_claim_file_name(session)
     count = inbox.count_unread(home, handle, limit=1)  # one unread line is enough to hold the turn
     if isinstance(count, inbox.InboxBusy):
         return _ReasonToContinueTurn(
@@ -244,7 +244,7 @@ def _build_notice_of_unannounced_mail(home: CommHome, handle: str, session: str)
         reasons.append(f"New sot-comm mail for @{handle} — run comm-poll.sh now, act on it, then end the turn.")
         state_files.append((mail_file, total))
     return _ReasonToContinueTurn(
-        "\n".join(reasons), tuple(state_files), announced_up_to=0 if reasons else int(total or 0)
+        "\n".join(reasons), tuple(state_files), claimed_up_to=0 if reasons else int(total or 0)
     )
 
 

@@ -17,9 +17,8 @@ from sot_tui.base.clock import wait_until
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.program import executable_path, find_on_path
 from sot_tui.client.local_engine import LocalEngineClient
-from sot_tui.comm import scratch
+from sot_tui.comm import notice_claims, scratch
 from sot_tui.fleet.values.requests import KEYS
-from sot_tui.identity import announced_mail
 from sot_tui.setup.doctor.finding import DoctorFinding, fault, ok
 lazy from sot_tui.agents.definition import AgentDefinition
 lazy from sot_tui.comm.home import CommHome
@@ -57,7 +56,7 @@ class LiveAgentTest:
             agent = self._poll_until(self._fetch_agent_state_if_idle, "its turn did not end after the answer")
             findings.append(ok(what, f"a permission request was answered through its {need['door']}"))
             what = f"mail to {self._definition.key}"
-            notice_file = announced_mail.mail_notice_record_file_name(need["session"])
+            notice_file = notice_claims.get_claim_file_name(need["session"])
             self._engine.send_request(
                 "comm.file", to=agent["handle"], text="This is a test. Do nothing.", **{"from": "doctor"}
             )

@@ -39,7 +39,7 @@ def annotate_with_missing_setup_step(home: CommHome, environ: Mapping[str, str],
             for known in install_targets.list_existing_targets(environ)
         )
         return session.replace(missing_step=SET_UP) if is_covered else session
-    # A session's hooks create its mail signal file when it starts.
+    # A session's hooks create its signal file when it starts.
     return session if session.channel == BY_SIGNAL_FILE else session.replace(missing_step=RESTART)
 
 

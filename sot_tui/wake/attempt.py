@@ -39,7 +39,7 @@ class WaitAndRecheckStep(Record):
     reason: str
 
 
-class TypeNewMailNoticeStep(Record):
+class TypeNoticeStep(Record):
     """A step in waking an agent: type a line that says it has new mail.
 
     The line must not be typed if the screen has changed since `revision`.
@@ -61,7 +61,7 @@ class EndWakeAttemptStep(Record):
     """Why the attempt stopped early. Empty if it succeeded."""
 
 
-type WakeStep = WaitAndRecheckStep | TypeNewMailNoticeStep | PressEnterStep | EndWakeAttemptStep
+type WakeStep = WaitAndRecheckStep | TypeNoticeStep | PressEnterStep | EndWakeAttemptStep
 
 
 class WakeAttemptMode(Enum):
@@ -137,7 +137,7 @@ class WakeAttempt:
                 self._stage = _WakeStage.TYPED
                 self._typed_at = now
                 self.enter_pending = True
-                return TypeNewMailNoticeStep(observation.screen.revision)
+                return TypeNoticeStep(observation.screen.revision)
 
     def _choose_step_after_typing(self, observation: TerminalObservation, now: float, typed_at: float) -> WakeStep:
         """Press Enter once the box holds only the notice and nothing else is in flight. Until then, wait or give up."""

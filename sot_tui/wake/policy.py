@@ -60,7 +60,7 @@ _QUEUED_HINT = "edit queued messages"
 
 
 class WakeAction(Enum):
-    """What may be typed into an idle agent's terminal to announce new mail. `sot-tui screen` prints the value."""
+    """What may be typed into an idle agent's terminal to notify it of mail. `sot-tui screen` prints the value."""
 
     TYPE = "type"
     ENTER = "enter"

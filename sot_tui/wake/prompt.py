@@ -1,4 +1,4 @@
-"""Checks whether an agent's input box is empty, or holds only the line that sot-tui types to announce new mail.
+"""Checks whether an agent's input box is empty, or holds only the notice of mail that sot-tui types.
 
 Under WAK-02, the box is free (empty) if the cursor is at the start of the input line and there is no draft. The input
 line starts with the prompt symbol and a no-break space, and lies between two horizontal rules. Any text that is not dim
@@ -131,7 +131,7 @@ def read_input_box_state(screen: ScreenSnapshot, definition: AgentDefinition) ->
     reason = input_box.why_not_ready_for_prompt(screen, style)
     if box and reason == input_box.DRAFT and input_box.holds_exactly(screen, style, box, WAKE_LINE):
         return InputBoxState(InputBoxAvailability.HOLDS, f"it holds {WAKE_LINE}", box)
-    if box and count_new_mail_notice_rows(box.right - box.left - _WRAP_SLACK) > MAX_ROWS:
+    if box and count_notice_rows(box.right - box.left - _WRAP_SLACK) > MAX_ROWS:
         reason = TOO_NARROW
     return InputBoxState(InputBoxAvailability.REFUSED if reason else InputBoxAvailability.FREE, reason, box)
 
@@ -145,7 +145,7 @@ def text_without_dim_chars(cells: Sequence[Cell]) -> str:
     return "".join(" " * len(cell.data) if cell.dim else cell.data for cell in cells)
 
 
-def count_new_mail_notice_rows(width: int) -> int:
+def count_notice_rows(width: int) -> int:
     """Return how many screen rows the new-mail notice takes in an input box of this width.
 
     It follows Claude Code's word wrapping.
@@ -184,7 +184,7 @@ def _find_layout_reason_not_to_type(screen: ScreenSnapshot, lines: Sequence[str]
     """Return why the input box's size or surroundings forbid typing into it, or ""."""
     if box.is_scrolled or box.has_more_below:
         return SCROLLED
-    if count_new_mail_notice_rows(screen.columns - box.left - 2) > MAX_ROWS:
+    if count_notice_rows(screen.columns - box.left - 2) > MAX_ROWS:
         return TOO_NARROW
     # The panel of agents below the box has a filled dot on the one being viewed, which must be `main`.
     marked = [line for line in lines[box.last + 2 :] if any(mark in line for mark in _PANEL_MARKS)]

@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from sot_tui.agents.channels import commit_note
+from sot_tui.comm.notice_claims import NOTICE
 from sot_tui.engine.client import ReadInbox, YesNoUnknown
-from sot_tui.identity.announced_mail import NOTICE
 from tests.answers.scripted_claude import SILENT
 from tests.support.e2e.cli_sandbox import COMMAND
 from tests.support.polling import until

@@ -7,8 +7,8 @@ import sys
 
 import pytest
 
+from sot_tui.comm.notice_claims import NOTICE
 from sot_tui.hooks import hook_server
-from sot_tui.identity.announced_mail import NOTICE
 from tests.support.e2e.cli_sandbox import COMMAND
 
 pytestmark = pytest.mark.e2e

@@ -17,7 +17,7 @@ SECONDS = {
     "sot_tui.engine.prompts.routes": {"CONNECT_SECS": 0.5},
     "sot_tui.engine.prompts.worker": {"RESET_MARGIN_SECS": 0.5, "TICK_SECS": 1.0},
     "sot_tui.engine.service_supervisor": {"MAX_BACKOFF_SECS": 2.0},
-    "sot_tui.engine.mail.waking": {"TICK_SECS": 0.5, "FIRST_CHECK_SECS": 2.0},
+    "sot_tui.engine.wake.typed_notices": {"TICK_SECS": 0.5, "FIRST_CHECK_SECS": 2.0},
     "sot_tui.fleet.lifecycle.status": {"QUIET_SECS": 3.0},
     "sot_tui.wake.policy": {"STILL_SECS": 0.5},
 }

@@ -2,9 +2,9 @@
 
 import pytest
 
-from sot_tui.engine.mail import waking
 from sot_tui.engine.planned import resting, scheduler, time_limits
 from sot_tui.engine.prompts import routes
+from sot_tui.engine.wake import typed_notices
 
 NO_PLUGIN = pytest.mark.shorten(routes, CONNECT_SECS=0.5)
 """Each prompt first waits for the agent's plugin to connect, and a script has none."""
@@ -14,5 +14,5 @@ SHORT_WAITS = [
     pytest.mark.shorten(scheduler, POLL_SECS=0.5),
     pytest.mark.shorten(resting, POLL_SECS=0.5),
     pytest.mark.shorten(time_limits, POLL_SECS=0.5),
-    pytest.mark.shorten(waking, TICK_SECS=0.5),
+    pytest.mark.shorten(typed_notices, TICK_SECS=0.5),
 ]

@@ -28,13 +28,14 @@ from sot_tui.engine.control_socket.ops import (
 )
 from sot_tui.engine.limits import auto_continue, hand_over_notes, successors
 from sot_tui.engine.machines import decoding
-from sot_tui.engine.mail import hub, search, user_store, waking
+from sot_tui.engine.mail import hub, search, user_store
 from sot_tui.engine.merges import execution, queue as merge_queue
 from sot_tui.engine.planned import recovery, resources
 from sot_tui.engine.prompts import completions, queues
 from sot_tui.engine.reviews import reviewers
 from sot_tui.engine.terminals.capsule import capsule_protocol, capsule_server, emulation, run_folder
 from sot_tui.engine.turns import on_change
+from sot_tui.engine.wake import typed_notices
 from sot_tui.fleet.planned import proposals, values as planned
 from sot_tui.git import changes, diff, project
 from sot_tui.git.checks import changed_tests
@@ -90,7 +91,7 @@ LIMITS = {
     "Hits of a message search": [search.MAX_HITS_PER_INBOX, listings.MAX_RESULTS],
     "Threads in the messages screen": [mail_commands.MAX_THREADS],
     "Messages remembered as opened": [user_store.MARKS_LIMIT],
-    "Notices of messages remembered": [waking.SPANS_KEPT],
+    "Notices of messages remembered": [typed_notices.SPANS_KEPT],
     "Terminal size": [capsule_protocol.COLUMNS[1], capsule_protocol.LINES[1]],
     "Scrollback": [emulation.HISTORY_LINES],
     "Output waiting to be displayed": [emulation.LAG_LIMIT],

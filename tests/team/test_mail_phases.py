@@ -8,6 +8,7 @@ from sot_tui.agents.sessions.session import BY_SERVER, Session
 from sot_tui.agents.transcripts.summaries import codex_log
 from sot_tui.agents.transcripts.summaries.summary import EMPTY
 from sot_tui.base.clock import format_timestamp
+from sot_tui.comm.notice_claims import NOTICE
 from sot_tui.engine.comm.heartbeats import find_resting_tasks
 from sot_tui.fleet.lifecycle.phases import Cause, Phase
 from sot_tui.fleet.lifecycle.status import explain_why_mail_must_wait
@@ -19,7 +20,6 @@ from sot_tui.fleet.values.mail import InboxSummary, PeerQuestion
 from sot_tui.fleet.values.prompts import PromptQueue, QueuedPrompt
 from sot_tui.git.checks.results import TurnEnd
 from sot_tui.git.decisions.values import Decision
-from sot_tui.identity.announced_mail import NOTICE
 from sot_tui.wake.prompt import WAKE_LINE
 from tests.lifecycle.test_waits import add_sibling, make_night, read
 from tests.planned.stand_ins import AGENT, EXITED, FINISHED, NOW, STARTED, make_fleet

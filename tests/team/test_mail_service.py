@@ -10,8 +10,8 @@ from sot_tui.base.clock import format_timestamp
 from sot_tui.comm import frames
 from sot_tui.engine.client import ResumeRow
 from sot_tui.engine.lifecycle import exchanges, task_mail
-from sot_tui.engine.mail.admission import admit_mail
 from sot_tui.engine.planned.places import RESERVATION_SECS, Places
+from sot_tui.engine.wake.admission import admit_mail
 from sot_tui.fleet.lifecycle.phases import Cause, Phase
 from sot_tui.fleet.lifecycle.waits import NO_PLACE
 from sot_tui.fleet.planned.task_file import RUNNING, StoredTask

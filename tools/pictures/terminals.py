@@ -3,8 +3,8 @@
 import textwrap
 from collections.abc import Iterable, Sequence
 
+from sot_tui.comm.notice_claims import NOTICE
 from sot_tui.engine.client import KeyPress
-from sot_tui.identity.announced_mail import NOTICE
 from sot_tui.wake.prompt import WAKE_LINE
 from tests.support.screens.fake_viewer import FakeViewer
 from tools import demo_review

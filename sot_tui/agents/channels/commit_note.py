@@ -6,7 +6,7 @@ Claude Code gets the note from its prompt hook, and Codex from the server of its
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
 
-from sot_tui.agents.channels import mail_signals
+from sot_tui.agents.channels import signal_files
 from sot_tui.base import paths
 lazy from sot_tui.agents.sessions.codex_server import CodexClient
 lazy from sot_tui.agents.sessions.session import BY_SERVER, Session
@@ -25,7 +25,7 @@ def send_commit_notes(home: CommHome, environ: Mapping[str, str], sessions: Iter
     """A note that cannot be delivered is dropped. It blocks."""
     for session in sessions:
         if session.channel != BY_SERVER:
-            mail_signals.get_mail_signal_file(home, environ, session.id).create_flag_file(FLAG)
+            signal_files.get_signal_file(home, environ, session.id).create_flag_file(FLAG)
         elif session.row:
             with suppress(OSError):
                 server = CodexClient(home.clock)

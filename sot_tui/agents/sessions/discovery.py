@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 
 from sot_tui.agents import catalog, claude, codex, copilot
-from sot_tui.agents.channels import mail_signals
+from sot_tui.agents.channels import signal_files
 from sot_tui.agents.definition import AgentDefinition, expand_home
 from sot_tui.agents.sessions import (
     claude_files,
@@ -278,7 +278,7 @@ class SessionScanner:
         """Return how to notify a session of mail: as its reader found, or else by its signal file if it has one."""
         if session.channel or session.pid == 0:
             return session.channel
-        signal_file = mail_signals.get_mail_signal_file(self._home, self._environ, session.id)
+        signal_file = signal_files.get_signal_file(self._home, self._environ, session.id)
         return BY_SIGNAL_FILE if signal_file.exists else ""
 
     def _find_tmux_pane(self, socket: str, pane: str) -> tmux_panes.TmuxPane | None:

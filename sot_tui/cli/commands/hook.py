@@ -5,7 +5,7 @@ an answer from the dashboard, and `watch`, which names the file that signals new
 identity check leaves the message folder untouched (SUB-12).
 
 Errors never stop the agent's turn: the error is one line on stderr, stdout has only what the agent expects, and the
-exit code is 0. The `bell` event, sent when the mail signal file changes, exits with 2 to wake the agent if it has new
+exit code is 0. The `bell` event, sent when the signal file changes, exits with 2 to wake the agent if it has new
 mail.
 """
 
@@ -24,12 +24,13 @@ from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.hooks import hook_input
 from sot_tui.hooks.hook_input import ALLOWED_CHECK_VARIABLE, HookInput, InvalidHookInput
 lazy from sot_tui.agents import conversations
-lazy from sot_tui.agents.channels import commit_note, mail_signals
-lazy from sot_tui.agents.channels.mail_signals import NewMailSignalFile
+lazy from sot_tui.agents.channels import commit_note, signal_files
+lazy from sot_tui.agents.channels.signal_files import SignalFile
 lazy from sot_tui.agents.sandboxes.git_guard import remove_stale_cherry_pick
 lazy from sot_tui.agents.sessions import handle_links, linked_worktrees
 lazy from sot_tui.cli.commands.notify import send_push_for_hook_input
 lazy from sot_tui.client import hook_to_engine
+lazy from sot_tui.comm.notice_claims import NOTICE
 lazy from sot_tui.comm.registry import RegistryReadFailed
 lazy from sot_tui.hooks import (
     heartbeat,
@@ -48,7 +49,6 @@ lazy from sot_tui.hooks import (
 )
 lazy from sot_tui.hooks.approval import plan_mode
 lazy from sot_tui.identity import entry_updates, server_thread, session_identity, start, terminal_join, turns
-lazy from sot_tui.identity.announced_mail import NOTICE
 lazy from sot_tui.identity.session_identity import SessionIdentity
 
 USAGE = """\
@@ -297,7 +297,7 @@ def _retry_failed_terminal_registration(home: CommHome, event: str) -> None:
 
 
 def _handle_hook_event(home: CommHome, call: _HookInvocation) -> bool:
-    """Handle one hook event: update the status, forward a permission request or announce new mail.
+    """Handle one hook event: update the status, forward a permission request or notify of new mail.
 
     Return whether the agent must continue its turn or start a new one.
 
@@ -306,18 +306,18 @@ def _handle_hook_event(home: CommHome, call: _HookInvocation) -> bool:
     """
     payload = call.input
     engine_environ = hook_to_engine.find_engine_environ_for_process(home.procs.pid(), os.environ)
-    signal_file = mail_signals.get_mail_signal_file(home, engine_environ, payload.session_id)
+    signal_file = signal_files.get_signal_file(home, engine_environ, payload.session_id)
     is_main = not call.is_from_subagent
     if is_main and call.event in {"prompt", "after-tool"}:
-        signal_file.create_flag_file(mail_signals.TURN)
+        signal_file.create_flag_file(signal_files.TURN)
         _pass_on_commit_note(call, signal_file)
     match call.event:
         case "watch" if signal_file.path:
-            _print_json_line(mail_notice.set_up_new_mail_signal_file(home, engine_environ, payload))
+            _print_json_line(mail_notice.set_up_signal_file(home, engine_environ, payload))
         case "bell":
             signalled = payload.get_str("file_path") == signal_file.path and signal_file.exists
-            # During a turn, new mail is announced after a tool call or at the turn's end instead.
-            if signalled and not signal_file.has_flag_file(mail_signals.TURN):
+            # During a turn, the notice comes after a tool call or at the turn's end instead.
+            if signalled and not signal_file.has_flag_file(signal_files.TURN):
                 return _notify_agent_of_new_mail(home, call)
         case "ask" if _answer_request_in_plan_mode(home, call):
             pass  # the user is not asked, so there is nothing to record
@@ -337,12 +337,12 @@ def _handle_hook_event(home: CommHome, call: _HookInvocation) -> bool:
             continues = _update_status_for_event(home, call)
             has_turn_ended = call.event in {*_STOP_EVENTS, "failure"} and not continues
             if is_main and has_turn_ended:
-                signal_file.delete_flag_file(mail_signals.TURN)
+                signal_file.delete_flag_file(signal_files.TURN)
             return continues
     return False
 
 
-def _pass_on_commit_note(call: _HookInvocation, signal_file: NewMailSignalFile) -> None:
+def _pass_on_commit_note(call: _HookInvocation, signal_file: SignalFile) -> None:
     if call.event != "prompt":
         return
     if signal_file.has_flag_file(commit_note.FLAG):
@@ -358,7 +358,7 @@ def _record_model_switch(home: CommHome, call: _HookInvocation) -> None:
 
 
 def _forward_permission_request(
-    home: CommHome, call: _HookInvocation, engine_environ: Mapping[str, str], signal_file: NewMailSignalFile
+    home: CommHome, call: _HookInvocation, engine_environ: Mapping[str, str], signal_file: SignalFile
 ) -> None:
     definition = catalog.WITH_HOOKS[call.agent]
     dialog = permission_hook.PermissionDialogWatcher(home, os.environ, definition, signal_file, call.input)
@@ -374,10 +374,10 @@ def _notify_agent_of_new_mail(home: CommHome, call: _HookInvocation) -> bool:
     if not os.path.isdir(home.path):
         return False
     caller = session_identity.resolve_identity(home, os.environ, _session_start_folder(os.environ))
-    # With an unreadable registry a poll would fail, yet the mail would count as announced.
+    # With an unreadable registry a poll would fail, yet the mail would stay claimed.
     if not caller.name or isinstance(caller.registry_snapshot, RegistryReadFailed):
         return False
-    if not mail_notice.mark_mail_announced_if_notice_due(home, caller.name, call.input):
+    if not mail_notice.claim_mail_if_notice_is_due(home, caller.name, call.input):
         return False
     if call.event == "bell":
         print_stderr(NOTICE)

@@ -7,9 +7,8 @@ from collections.abc import Mapping, Sequence
 
 from sot_tui.agents import catalog, custom_agents
 from sot_tui.base import processes
-from sot_tui.comm import cursor, poll_pages, scratch
+from sot_tui.comm import cursor, notice_claims, poll_pages, scratch
 from sot_tui.comm.poll_pages import PollOutputPage
-from sot_tui.identity import announced_mail
 lazy from sot_tui.comm.home import CommHome
 
 
@@ -54,11 +53,11 @@ def save_read_position(
 ) -> bool:
     """After `poll` has printed a page, save how far the session has read in a long message. Return False on failure.
 
-    If more mail remains, it is marked as not yet announced, so that an agent that stops reading is notified again.
+    If more mail remains, the claim on it is released, so that an agent that stops reading is notified again.
     """
     session = _get_file_safe_session_id(environ)
     if session and page.entries < len(entries):
-        announced_mail.forget_last_mail_notice(home, session)
+        notice_claims.release_claim(home, session)
     if not page.offset:
         scratch.remove_file(home, _read_position_file_name(handle))
         return True

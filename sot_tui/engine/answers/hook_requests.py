@@ -16,7 +16,7 @@ from functools import partial
 
 from sot_tui.agents import catalog
 from sot_tui.agents.adapters.lookup import get_adapter
-from sot_tui.agents.channels import file_edits, hook_forms, mail_signals
+from sot_tui.agents.channels import file_edits, hook_forms, signal_files
 from sot_tui.agents.channels.request_form import PERMISSION, PermissionDialogContext, ReplyToAgentRequest, RequestForm
 from sot_tui.agents.sessions.session import CachedFileReader, Session, get_nested_text, parse_timestamp
 from sot_tui.base import processes
@@ -340,8 +340,8 @@ class _HookRequest:
         environ = self._core.environ
         session = self._session
         mark = self._message.get_str("mark")
-        signal_files = mail_signals.get_mail_signal_file(home, environ, session.id)
-        has_run = mark.isalnum() and not signal_files.has_flag_file(mark)
+        signal_file = signal_files.get_signal_file(home, environ, session.id)
+        has_run = mark.isalnum() and not signal_file.has_flag_file(mark)
         if has_run or home.procs.read_process_start_time(session.pid) is None:
             return None
         if self.asker and self._has_subagent_tool_call_finished():

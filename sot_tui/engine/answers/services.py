@@ -11,8 +11,8 @@ from sot_tui.engine.terminals.services import TerminalServices
 lazy from sot_tui.engine.answers.hook_requests import HookRequestHandler
 lazy from sot_tui.engine.answers.hook_socket import HookSocketServer
 lazy from sot_tui.engine.core import EngineCore
-lazy from sot_tui.engine.mail.notices import MailNoticeService
-lazy from sot_tui.engine.mail.stalls import StalledMailWatch
+lazy from sot_tui.engine.wake.channel_notices import ChannelNoticeService
+lazy from sot_tui.engine.wake.stalls import StalledMailWatch
 
 
 async def _serve_hook_requests(core: EngineCore, mark_healthy: Callable[[], None]) -> None:
@@ -24,11 +24,11 @@ async def _serve_hook_requests(core: EngineCore, mark_healthy: Callable[[], None
 
 
 async def _notify_agents_of_new_mail(core: EngineCore, mark_healthy: Callable[[], None]) -> None:
-    """Announce new mail to the agents that cannot be woken by typing into their terminal."""
+    """Notify agents of new mail through their channels."""
     terminals = core.get(TerminalServices)
     await terminals.loaded.wait()
     sessions = core.get(create_session_watcher)
-    service = MailNoticeService(core, sessions, terminals.wake_pool.run, terminals.is_wake_blocked_in_users_absence)
+    service = ChannelNoticeService(core, sessions, terminals.wake_pool.run, terminals.is_wake_blocked_in_users_absence)
     await service.run(mark_healthy)
 
 

@@ -215,7 +215,7 @@ class RegistryHeartbeatSender:
         """
         schedule = HeartbeatSchedule(self._home.clock)
         while True:
-            notifiable = notice_policy.find_sessions_notifiable_without_typing(self._core.fleet)
+            notifiable = notice_policy.find_sessions_with_channel(self._core.fleet)
             outside = [handle for handle, session in notifiable.items() if not session.row]
             handles = (
                 *await rows.addresses.read_running_agent_addresses(),

@@ -1,1 +1,1 @@
-"""Mail in the engine: filing it, relaying it between machines, waking its recipients, and the user's own."""
+"""Mail in the engine: filing it, relaying it between machines, and the user's own. `engine/wake/` tells agents."""

@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from functools import partial
 
-from sot_tui.comm import scratch
+from sot_tui.comm import notice_claims, scratch
 from sot_tui.engine.answers import mail_questions
 from sot_tui.engine.client import CommandOutcome, EventTopic
 from sot_tui.engine.command_types import mail
@@ -14,7 +14,6 @@ from sot_tui.engine.mail.threads import create_thread_reader
 from sot_tui.engine.mail.user_store import open_user_store
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet.roster import get_roster
-from sot_tui.identity import announced_mail
 
 
 @command_handler(mail.SendMessage, log=EventTopic.MAIL)
@@ -43,17 +42,17 @@ async def _read_inbox(context: CommandContext, command: mail.ReadInbox) -> mail.
     if wakes is not None:
         messages = tuple(message.replace(was_woken=wakes.was_woken_for_message(message)) for message in page.messages)
         page = page.replace(messages=messages)
-    return await _flag_messages_announced_to_agent(context, page)
+    return await _flag_notified_messages(context, page)
 
 
-async def _flag_messages_announced_to_agent(context: CommandContext, page: mail.MessagePage) -> mail.MessagePage:
+async def _flag_notified_messages(context: CommandContext, page: mail.MessagePage) -> mail.MessagePage:
     """Flag the unread messages that the agent has already been notified of, for example by a hook."""
     session = get_roster(context.core.fleet).at_address(page.handle).session
     if session is None:
         return page
-    file_name = announced_mail.mail_notice_record_file_name(session.id)
+    file_name = notice_claims.get_claim_file_name(session.id)
     mark = await context.core.run_in_thread("inbox", lambda: scratch.read_file(context.home, file_name)[:18])
-    # The record is the number of the last announced line. One beyond the inbox's end is not about this inbox.
+    # The claim is the number of the last claimed line. One beyond the inbox's end is not about this inbox.
     last = int(mark) if mark.isdecimal() and int(mark) <= page.total else 0
     messages = (
         message.replace(was_woken=mail.YesNoUnknown.YES)

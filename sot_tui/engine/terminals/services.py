@@ -17,19 +17,19 @@ from sot_tui.engine.commands import EngineUnavailable
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.features import add_service
 from sot_tui.engine.fleet_events import ServiceFailed, ServiceRecovered
-from sot_tui.engine.mail.admission import admit_mail
 from sot_tui.engine.service_supervisor import wait_for_next_poll
 from sot_tui.engine.terminals.dialogs import TerminalDialogController
 from sot_tui.engine.terminals.row import STARTUP_CONCURRENCY
+from sot_tui.engine.wake.admission import admit_mail
 from sot_tui.fleet import notice_policy
 from sot_tui.fleet.reading import scan
 from sot_tui.fleet.values.fleet import Fleet
 lazy from sot_tui.engine.core import EngineCore
-lazy from sot_tui.engine.mail.waking import WakeService
 lazy from sot_tui.engine.terminals import dialog_facts
 lazy from sot_tui.engine.terminals.environment import agent_environment
 lazy from sot_tui.engine.terminals.row_evidence import TerminalStateTracker
 lazy from sot_tui.engine.terminals.row_manager import RowManager
+lazy from sot_tui.engine.wake.typed_notices import WakeService
 lazy from sot_tui.fleet.values.terminals import RowSnapshot
 
 WAKE_THREADS = 4
@@ -184,7 +184,7 @@ class TerminalServices:
             blocking=self.wake_pool.run,
             log=lambda message, succeeded: self._core.log_event(EventTopic.WAKE, message, succeeded),
             on_reasons=lambda notice_failures: self._core.update_fleet(mail_notice_failures=notice_failures),
-            get_notifiable=lambda: notice_policy.find_sessions_notifiable_without_typing(self._core.fleet),
+            get_sessions_with_channel=lambda: notice_policy.find_sessions_with_channel(self._core.fleet),
             explain_hold=lambda address: admit_mail(self._core, address),
             on_woken=lambda row: self._evidence.expect_mail_turn(row) if self._evidence else None,
         )

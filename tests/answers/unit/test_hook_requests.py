@@ -9,7 +9,7 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from sot_tui.agents.channels import mail_signals
+from sot_tui.agents.channels import signal_files
 from sot_tui.agents.report import StatusReport
 from sot_tui.agents.sessions.session import Session
 from sot_tui.base import paths
@@ -232,7 +232,7 @@ async def test_answer_still_counts_if_the_user_is_back_before_the_hook_confirms(
 @pytest.mark.parametrize("end", ["works on", "exits", "has run the tool", "asks anew", "ends the call"])
 async def test_form_that_only_its_terminal_can_answer_is_listed_until_the_dialog_ends(agent, core, end):
     core.update_fleet(is_away=True)
-    signal = mail_signals.get_mail_signal_file(core.home, core.environ, SESSION_ID)
+    signal = signal_files.get_signal_file(core.home, core.environ, SESSION_ID)
     signal.create(SESSION.pid)
     signal.create_flag_file("c0ffee")
     hook = await agent.ask({**FORM, "agent_id": "a1"}, hidden=True, mark="c0ffee")

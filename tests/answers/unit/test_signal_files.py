@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui.agents.channels import mail_signals, plugin_errors
+from sot_tui.agents.channels import plugin_errors, signal_files
 from sot_tui.comm.home import CommHome
 from tests.support.fake_system import FakeMachine, JumpingClock
 
@@ -15,7 +15,7 @@ pytestmark = pytest.mark.guard
 def test_no_signal_file_is_touched_if_the_session_id_is_a_path(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     Path(".turn").write_text("mine")
-    signal = mail_signals.get_mail_signal_file(CommHome(str(tmp_path)), os.environ, "../../notes")
+    signal = signal_files.get_signal_file(CommHome(str(tmp_path)), os.environ, "../../notes")
     assert not signal.path
     signal.create_flag_file("turn")
     signal.delete_flag_file("turn")
@@ -27,7 +27,7 @@ def test_cleanup_keeps_recent_signal_files_and_those_of_open_sessions(tmp_path):
     for name, changed in (("ended", 0), ("open.turn", 0), ("recent", home.clock.now())):
         (tmp_path / name).touch()
         os.utime(tmp_path / name, (changed, changed))
-    mail_signals.remove_ended_session_files(home, {}, {"open"}, str(tmp_path))
+    signal_files.remove_ended_session_files(home, {}, {"open"}, str(tmp_path))
     assert {path.name for path in tmp_path.iterdir()} == {"open.turn", "recent"}
 
 

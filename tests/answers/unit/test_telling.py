@@ -5,11 +5,11 @@ import pytest
 from sot_tui.agents.report import StatusReport
 from sot_tui.agents.sessions.session import BY_QUEUE, BY_SERVER, BY_SIGNAL_FILE, INTERRUPTED, Session
 from sot_tui.base.disk import Disk
+from sot_tui.comm import notice_claims
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.comm.inbox import UnreadCount
 from sot_tui.fleet import explanation, notice_policy
 from sot_tui.fleet.roster import get_roster
-from sot_tui.identity import announced_mail
 from tests.support.screens.fleets import NOW, fleet_with_rows
 
 BATCH = UnreadCount(2, 5, newest=5)
@@ -30,7 +30,7 @@ BATCH = UnreadCount(2, 5, newest=5)
     ],
 )
 def test_session_is_at_rest_after_its_main_turn_ended_by_itself(agent, report, in_turn, rests):
-    assert notice_policy.can_notification_start_turn(Session(agent, "s", report=report), in_turn=in_turn) is rests
+    assert notice_policy.can_notice_start_turn(Session(agent, "s", report=report), in_turn=in_turn) is rests
 
 
 @pytest.mark.parametrize(
@@ -61,7 +61,7 @@ def test_typing_into_the_terminal_is_preferred_to_the_notice_channel_of_the_agen
         .partition(",")[0]
         == way
     )
-    assert (handle in notice_policy.find_sessions_notifiable_without_typing(fleet)) is bool(door)
+    assert (handle in notice_policy.find_sessions_with_channel(fleet)) is bool(door)
 
 
 @pytest.mark.parametrize(
@@ -73,10 +73,10 @@ def test_typing_into_the_terminal_is_preferred_to_the_notice_channel_of_the_agen
 )  # fmt: skip
 def test_only_newer_mail_can_be_claimed_after_a_batch_was_announced(count, news):
     home = get_current_comm_home()
-    assert announced_mail.try_claim_unread_mail_notice(home, "s", BATCH)
-    assert announced_mail.try_claim_unread_mail_notice(home, "s", count) is news
-    announced_mail.forget_last_mail_notice(home, "s")
-    assert announced_mail.try_claim_unread_mail_notice(home, "s", BATCH)
+    assert notice_claims.try_claim(home, "s", BATCH)
+    assert notice_claims.try_claim(home, "s", count) is news
+    notice_claims.release_claim(home, "s")
+    assert notice_claims.try_claim(home, "s", BATCH)
 
 
 @pytest.mark.parametrize("step", [1, 2, 3, 4])
@@ -88,7 +88,7 @@ def test_one_of_two_rival_claims_announces_the_mail_however_they_interleave(step
     def rival():
         steps.append(None)
         if len(steps) == step:
-            claims.append(announced_mail.try_claim_unread_mail_notice(home, "s", BATCH))
+            claims.append(notice_claims.try_claim(home, "s", BATCH))
 
     class Raced(Disk):
         def open(self, *words, **more):
@@ -99,5 +99,5 @@ def test_one_of_two_rival_claims_announces_the_mail_however_they_interleave(step
             rival()
             return super().lock(*words)
 
-    claims.append(announced_mail.try_claim_unread_mail_notice(home.replace(disk=Raced()), "s", BATCH))
+    claims.append(notice_claims.try_claim(home.replace(disk=Raced()), "s", BATCH))
     assert sorted(claims) == [False, True]

@@ -9,7 +9,7 @@ import pytest
 
 from sot_tui.agents.sessions.session import Session
 from sot_tui.base.errors import RefusedError
-from sot_tui.comm import inbox, registry
+from sot_tui.comm import inbox, notice_claims, registry
 from sot_tui.engine.client import (
     AnswerAgentRequest,
     CommandOutcome,
@@ -28,7 +28,6 @@ from sot_tui.fleet.values.engine import EngineRole
 from sot_tui.fleet.values.mail import InboxSummary
 from sot_tui.fleet.values.registry import RegistryEntry
 from sot_tui.fleet.values.requests import PendingAgentRequest
-from sot_tui.identity import announced_mail
 
 __all__ = ["mail_commands"]  # importing it registers its handlers
 pytestmark = pytest.mark.guard
@@ -228,8 +227,8 @@ async def test_no_cursor_can_be_moved_while_another_engine_is_the_host(engine, m
 
 async def test_message_is_not_shown_as_announced_if_the_last_notice_was_for_other_mail(engine, mail):
     async def told(total):
-        announced_mail.forget_last_mail_notice(mail.home, "one")
-        announced_mail.try_claim_unread_mail_notice(mail.home, "one", inbox.UnreadCount(1, total))
+        notice_claims.release_claim(mail.home, "one")
+        notice_claims.try_claim(mail.home, "one", inbox.UnreadCount(1, total))
         page = await engine.run_command(replace(POLL, handle="api", poll=False))
         return [message.was_woken is YesNoUnknown.YES for message in page.messages]
 

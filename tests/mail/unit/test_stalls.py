@@ -10,13 +10,12 @@ import pytest
 from sot_tui.agents.report import IDLE, WORKING, StatusReport
 from sot_tui.agents.sessions.session import BY_SERVER, BY_SIGNAL_FILE, INTERRUPTED, Session
 from sot_tui.base.clock import format_timestamp
-from sot_tui.comm import inbox
-from sot_tui.engine.mail import stalls
+from sot_tui.comm import inbox, notice_claims
+from sot_tui.engine.wake import stalls
 from sot_tui.fleet.lifecycle.waits import NO_PLACE
 from sot_tui.fleet.needs import list_items_needing_user
 from sot_tui.fleet.values.mail import InboxSummary, MailNoticeFailure
 from sot_tui.fleet.values.registry import RegistryEntry
-from sot_tui.identity import announced_mail
 from sot_tui.wake import policy, prompt
 from sot_tui.wake.intake import NOT_READING, InputIntake
 from tests.prompts.delivery.test_typing import Terminal, box
@@ -109,7 +108,7 @@ async def test_direct_notice_gets_its_chance_first(scene):
 async def test_agent_that_is_not_typed_into_needs_the_user_until_it_was_told(scene, channel, kind, stall):
     scene.show(agent="codex", session=Session("codex", "one", channel=channel, report=StatusReport(IDLE, kind=kind)))
     assert await scene.find_stall_after(40) == stall
-    announced_mail.try_claim_unread_mail_notice(scene.core.home, "one", inbox.count_unread(scene.core.home, "api"))
+    notice_claims.try_claim(scene.core.home, "one", inbox.count_unread(scene.core.home, "api"))
     assert await scene.find_stall_after(5) == ""
 
 
@@ -129,7 +128,7 @@ def show_told_agent(scene, agent, records, at=EPOCH):
     log.write_text("".join(json.dumps(record | {"timestamp": format_timestamp(at)}) + "\n" for record in records))
     scene.show(agent=agent, session=Session(agent, "one", channel=BY_SERVER, transcript=str(log)))
     scene.core.update_fleet(mail={"api": InboxSummary(unread=1, oldest=format_timestamp(EPOCH))})
-    announced_mail.try_claim_unread_mail_notice(scene.core.home, "one", inbox.count_unread(scene.core.home, "api"))
+    notice_claims.try_claim(scene.core.home, "one", inbox.count_unread(scene.core.home, "api"))
 
 
 POLL = {"command": "sot-tui poll"}
@@ -175,7 +174,7 @@ async def test_mail_that_came_late_in_a_turn_is_no_need_while_its_notice_takes_e
     scene.show(session=Session("claude", "one", channel=BY_SIGNAL_FILE))
     scene.refuse_wake(policy.VIM, box())
     assert await scene.find_stall_after(60) == ""
-    announced_mail.try_claim_unread_mail_notice(scene.core.home, "one", inbox.count_unread(scene.core.home, "api"))
+    notice_claims.try_claim(scene.core.home, "one", inbox.count_unread(scene.core.home, "api"))
     scene.refuse_wake(None, box())
     assert await scene.find_stall_after(20) == ""
 

@@ -11,11 +11,10 @@ import pytest
 from sot_tui.agents import conversations
 from sot_tui.base import paths
 from sot_tui.base.clock import format_timestamp
-from sot_tui.comm import inbox
+from sot_tui.comm import inbox, notice_claims
 from sot_tui.engine.client import YesNoUnknown
-from sot_tui.engine.mail import waking
 from sot_tui.engine.terminals.row import Row, TerminalPhase
-from sot_tui.identity import announced_mail
+from sot_tui.engine.wake import typed_notices
 from sot_tui.wake.intake import NOT_SHOWN, InputIntake
 from sot_tui.wake.prompt import WAKE_LINE
 from tests.prompts.delivery.test_typing import CLOSED, ENTER, MOVED, SHOWN, UNSHOWN, Terminal, box, gemini
@@ -25,7 +24,7 @@ from tests.support.fake_system import EPOCH
 from tests.support.screens.fleets import inbox_message
 from tests.support.simulated_engine import run_inline
 
-pytestmark = [pytest.mark.guard, pytest.mark.shorten(waking, SCREEN_POLL_SECS=0.8)]
+pytestmark = [pytest.mark.guard, pytest.mark.shorten(typed_notices, SCREEN_POLL_SECS=0.8)]
 
 ROW = Row("api", "api", "api", "/src/api", 1, "claude", phase=TerminalPhase.READY, run="first")
 WOKEN = [WAKE_LINE, ENTER]
@@ -44,14 +43,14 @@ class Agent(KnowsBuiltInAgents):
         self.reasons = {}
         self.screens = Terminal(box(), *[box(WAKE_LINE), box()] * 2)
         self.addresses = SimpleNamespace(get_mail_address=lambda _: "api")
-        self.service = waking.WakeService(
+        self.service = typed_notices.WakeService(
             self.home,
             os.environ,
             self,
             blocking=run_inline,
             log=lambda line, _good: self.log.append(line),
             on_reasons=lambda reasons: setattr(self, "reasons", reasons),
-            get_notifiable=lambda: self.sessions,
+            get_sessions_with_channel=lambda: self.sessions,
         )
         mail.deliver("api")
 
@@ -66,7 +65,7 @@ class Agent(KnowsBuiltInAgents):
         inbox.save_read_position(self.home, "api", inbox.read_unread_batch(self.home, "api"))
 
     def announce_by_hook(self):
-        return announced_mail.try_claim_unread_mail_notice(self.home, SESSION.id, inbox.count_unread(self.home, "api"))
+        return notice_claims.try_claim(self.home, SESSION.id, inbox.count_unread(self.home, "api"))
 
     async def check(self, meanwhile=None):
         """Check for mail, call `meanwhile` while the screen is being watched, and return all that was typed so far."""
@@ -99,8 +98,8 @@ async def test_agent_is_woken_once_for_new_mail(agent):
 @pytest.mark.parametrize(
     ("rows", "reason"),
     [
-        ([ROW, ROW], waking.HANDLE_CONFLICT),
-        ([replace(ROW, phase=TerminalPhase.STARTING)], waking.NOT_READY),
+        ([ROW, ROW], typed_notices.HANDLE_CONFLICT),
+        ([replace(ROW, phase=TerminalPhase.STARTING)], typed_notices.NOT_READY),
         ([replace(ROW, agent="none")], "shell: never typed into"),
     ],
 )
@@ -116,7 +115,10 @@ async def test_no_key_is_pressed_unless_the_terminal_holds_the_one_ready_agent(a
 CHANGES = {
     "read": (Agent.read_mail, ""),
     "unreadable registry": (lambda agent: agent.mail.registry.write_text("{"), "registry could not be read"),
-    "left": (lambda agent: agent.mail.registry.write_text('{"protocol_version": 1, "agents": {}}'), waking.NO_ENTRY),
+    "left": (
+        lambda agent: agent.mail.registry.write_text('{"protocol_version": 1, "agents": {}}'),
+        typed_notices.NO_ENTRY,
+    ),
     "stop hook": (lambda agent: agent.mail.register("api", stop_at=format_timestamp(EPOCH)), "stop hook"),
     "uncounted": (lambda agent: agent.mail.inbox("api").unlink() or agent.mail.inbox("api").mkdir(), "not counted"),
     "closed": (lambda agent: agent.screens.change(CLOSED), "it has ended"),
@@ -224,10 +226,10 @@ async def test_reason_for_a_failed_wake_is_shown_and_logged(agent, monkeypatch):
     agent.screens.read_screen = None
     await agent.check()
     assert agent.service.was_woken_for_message(message) is YesNoUnknown.NO
-    monkeypatch.setattr(waking, "SPANS_KEPT", 1)
-    agent.service._spans["api"] = [waking.AnnouncedInboxRange(5, 5)]
+    monkeypatch.setattr(typed_notices, "SPANS_KEPT", 1)
+    agent.service._spans["api"] = [typed_notices.WokenInboxRange(5, 5)]
     assert agent.service.was_woken_for_message(message) is YesNoUnknown.UNKNOWN
-    agent.home.clock.advance(waking.LOG_AFTER_SECS)
+    agent.home.clock.advance(typed_notices.LOG_AFTER_SECS)
     await agent.check()
     Path(paths.tui_state_folder(os.environ)).parent.touch()
     await agent.service._save_reasons_for_not_waking()
@@ -236,7 +238,7 @@ async def test_reason_for_a_failed_wake_is_shown_and_logged(agent, monkeypatch):
 
 async def test_notice_waits_for_the_typists_turn_and_for_the_last_input_to_be_shown(agent):
     async with agent.screens.typist.turn:
-        assert (await agent.check(), agent.reason) == ([], waking.TYPIST_BUSY)
+        assert (await agent.check(), agent.reason) == ([], typed_notices.TYPIST_BUSY)
     agent.screens.change(UNSHOWN)
     assert (await agent.check(), agent.reason) == ([], NOT_SHOWN)
     agent.screens.change(SHOWN)
@@ -259,7 +261,7 @@ async def test_notice_that_vanished_unsent_stays_a_reason(agent, changes):
     agent.screens = Terminal(box(), *changes)
     for _ in range(3):
         await agent.check()
-    assert agent.reason == waking.NOTICE_GONE
+    assert agent.reason == typed_notices.NOTICE_GONE
 
 
 async def test_new_agent_at_an_address_is_told_of_mail_that_the_last_one_left_unread(agent):

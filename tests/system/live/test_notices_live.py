@@ -5,7 +5,7 @@ import time
 
 import pytest
 
-from sot_tui.identity.announced_mail import NOTICE
+from sot_tui.comm.notice_claims import NOTICE
 from tests.support.polling import until
 from tests.system.live.agent_setup import call_tool
 from tests.system.live.fake_api import REPLY, SLOW_PROMPT, ToolCall

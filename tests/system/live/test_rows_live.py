@@ -9,7 +9,7 @@ import time
 
 import pytest
 
-from sot_tui.identity.announced_mail import NOTICE
+from sot_tui.comm.notice_claims import NOTICE
 from sot_tui.wake.prompt import WAKE_LINE
 from tests.support.machine import AgentInRow
 from tests.support.polling import until

@@ -12,10 +12,10 @@ from sot_tui.base.clock import format_timestamp
 from sot_tui.cli import dispatch
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.client import ReadInbox, SendMessage, YesNoUnknown
-from sot_tui.engine.mail import waking
 from sot_tui.engine.service import Engine
 from sot_tui.engine.terminals.row import NewTerminalSpec, Row
 from sot_tui.engine.terminals.terminal_values import KeyPress
+from sot_tui.engine.wake import typed_notices
 from sot_tui.wake.prompt import WAKE_LINE
 from tests.support.polling import eventually, read_json_lines, until
 from tests.terminals.rows.real_rows import RowManagerFactory, install_scripted_agents
@@ -80,7 +80,7 @@ async def test_mail_sent_to_a_row_wakes_it_and_the_message_shows_that(
 
         # In a thread, because the command asks the engine on this loop.
         await asyncio.to_thread(until, lambda: "not notified of its messages: draft in its input box" in explained())
-        monkeypatch.setattr(waking, "SPANS_KEPT", 1)
+        monkeypatch.setattr(typed_notices, "SPANS_KEPT", 1)
         assert not await lane.send_keys([KeyPress("u", ctrl=True)])
         await eventually(lambda: _submitted(row) == [WAKE_LINE] * 2)
         await eventually(lambda: not engine.fleet.mail_notice_failures)

@@ -25,11 +25,11 @@ from sot_tui.comm.home import CommHome
 from sot_tui.comm.registry_json import Registry
 from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.engine.executors import GrowingThreadPool
-from sot_tui.engine.mail import waking
-from sot_tui.engine.mail.waking import WakeService
 from sot_tui.engine.terminals.row import NewTerminalSpec, Row, TerminalPhase
 from sot_tui.engine.terminals.row_manager import RowManager
 from sot_tui.engine.terminals.terminal_values import KeyPress
+from sot_tui.engine.wake import typed_notices
+from sot_tui.engine.wake.typed_notices import WakeService
 from sot_tui.fleet.values.mail import MailNoticeFailure
 from sot_tui.wake import policy
 from sot_tui.wake.prompt import WAKE_LINE
@@ -208,7 +208,7 @@ async def test_row_of_an_agent_other_than_claude_is_never_typed_into_and_says_wh
     assert not [said for said in awake.log(row) if "got" in said]
 
 
-@pytest.mark.shorten(waking, TICK_SECS=0.2)
+@pytest.mark.shorten(typed_notices, TICK_SECS=0.2)
 async def test_draft_in_the_input_box_is_left_alone_and_the_row_is_woken_once_it_is_gone(awake: Awake) -> None:
     row = await awake.row("alpha")
     await awake.press(row, "half a thought")
@@ -229,7 +229,7 @@ async def test_draft_in_the_input_box_is_left_alone_and_the_row_is_woken_once_it
         ("{project}/.claude/settings.local.json", '{ "editorMode" : "vim" }'),
     ],
 )
-@pytest.mark.shorten(waking, TICK_SECS=0.2)
+@pytest.mark.shorten(typed_notices, TICK_SECS=0.2)
 async def test_nothing_is_typed_if_the_agents_settings_enable_vim_mode(awake: Awake, file: str, said: str) -> None:
     """NORMAL mode shows the very picture of a free prompt, and takes letters for commands."""
     row = await awake.row("alpha")
@@ -245,7 +245,7 @@ async def test_nothing_is_typed_if_the_agents_settings_enable_vim_mode(awake: Aw
     await _woken(awake, row, "alpha")
 
 
-@pytest.mark.shorten(waking, TICK_SECS=0.2)
+@pytest.mark.shorten(typed_notices, TICK_SECS=0.2)
 async def test_nothing_is_typed_until_the_stop_hooks_mark_is_gone(awake: Awake) -> None:
     """WAK-11: a `stop_at` from the last 60 seconds postpones the wake."""
     row = await awake.row("alpha")
@@ -291,7 +291,7 @@ async def test_nothing_is_typed_behind_keys_that_a_hung_agent_has_not_read(awake
     assert awake.submitted(row) == [WAKE_LINE]
 
 
-@pytest.mark.shorten(waking, TICK_SECS=0.2)
+@pytest.mark.shorten(typed_notices, TICK_SECS=0.2)
 async def test_neither_of_two_rows_that_claim_one_handle_is_typed_into(awake: Awake) -> None:
     first = await awake.row("alpha")
     second = await awake.row("beta")
@@ -313,10 +313,10 @@ async def test_row_is_checked_every_two_seconds_without_hints(awake: Awake) -> N
     await asyncio.sleep(0.1)
     awake.mail("alpha", hint=False)
     await _woken(awake, row, "alpha")
-    assert waking.TICK_SECS == 2.0
+    assert typed_notices.TICK_SECS == 2.0
 
 
-@pytest.mark.shorten(waking, TICK_SECS=0.2)
+@pytest.mark.shorten(typed_notices, TICK_SECS=0.2)
 async def test_wake_checks_again_at_its_next_tick_while_the_inbox_is_being_written(awake: Awake) -> None:
     """RDR-06: a busy inbox is retried one tick later."""
     row = await awake.row("alpha")

@@ -6,14 +6,13 @@ from types import SimpleNamespace
 
 import pytest
 
-from sot_tui.agents.channels import mail_signals
+from sot_tui.agents.channels import signal_files
 from sot_tui.agents.report import FILE, StatusReport
 from sot_tui.agents.sessions.session import BY_QUEUE, BY_SERVER, BY_SIGNAL_FILE, INTERRUPTED, Session
-from sot_tui.comm import inbox
-from sot_tui.engine.mail import notices as mail_notices
+from sot_tui.comm import inbox, notice_claims
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
+from sot_tui.engine.wake import channel_notices as mail_notices
 from sot_tui.fleet.values.mail import InboxSummary
-from sot_tui.identity import announced_mail
 from tests.support.simulated_engine import run_inline
 from tests.support.state_scene import (
     NOW,
@@ -51,7 +50,7 @@ class Notices:
         self.on_rescan = lambda: None
         self._rescans = 0
         self.run_in_server_thread = run_inline
-        self.service = mail_notices.MailNoticeService(self.core, self, run_inline, self._is_wake_blocked)
+        self.service = mail_notices.ChannelNoticeService(self.core, self, run_inline, self._is_wake_blocked)
 
     async def _is_wake_blocked(self, _handle):
         return self.is_user_elsewhere
@@ -107,7 +106,7 @@ async def test_no_turn_is_started_in_a_session_that_is_busy_or_notified_another_
         notices.on_rescan = lambda: notices.core.update_fleet(sessions={"h": WORKING})
     elif obstacle == "a hook told it":
         count = inbox.count_unread(scene.home, "h")
-        notices.on_rescan = lambda: announced_mail.try_claim_unread_mail_notice(scene.home, "s", count)
+        notices.on_rescan = lambda: notice_claims.try_claim(scene.home, "s", count)
     elif obstacle == "unreadable":
         Path(scene.home.inbox_path("h")).unlink()
         Path(scene.home.inbox_path("h")).mkdir()
@@ -126,16 +125,16 @@ async def test_codex_without_a_server_or_a_log_gets_the_notice_as_a_prompt(scene
 
     notices.core.provide(PromptDispatcher, SimpleNamespace(send_prompt=send_prompt))
     await notices.run_for(mail_notices.FIRST_RETRY_SECS * 2)
-    assert prompts == [announced_mail.NOTICE] * tries
+    assert prompts == [notice_claims.NOTICE] * tries
 
 
 @pytest.mark.parametrize("is_announced", [True, False])
 async def test_signal_file_is_not_touched_for_mail_that_was_already_announced(scene, is_announced):
     notices = Notices(scene, IDLE.replace(channel=BY_SIGNAL_FILE))
-    path = scene.write(mail_signals.get_mail_signal_file(scene.home, scene.environ, "s").path)
+    path = scene.write(signal_files.get_signal_file(scene.home, scene.environ, "s").path)
     before = path.stat().st_mtime_ns
     if is_announced:
-        announced_mail.try_claim_unread_mail_notice(scene.home, "s", inbox.count_unread(scene.home, "h"))
+        notice_claims.try_claim(scene.home, "s", inbox.count_unread(scene.home, "h"))
     await notices.run_for(1)
     assert (path.stat().st_mtime_ns == before) == is_announced
 
@@ -171,11 +170,11 @@ async def test_busy_session_is_told_once_within_its_turn_and_no_hook_repeats_tha
     notices.turn = "u1"
     async with running(notices.service.run):
         await asyncio.sleep(30)
-        assert announced_mail.count_unread_if_not_yet_notified(scene.home, "h", "s") is None
+        assert notice_claims.count_unread_if_unclaimed(scene.home, "h", "s") is None
         notices.core.update_fleet(mail={"h": InboxSummary(unread=0, total=1)})
         notices.set_turn(None, IDLE)
         await asyncio.sleep(30)
-    assert (notices.added, notices.calls) == ([("u1", announced_mail.NOTICE)], [])
+    assert (notices.added, notices.calls) == ([("u1", notice_claims.NOTICE)], [])
 
 
 @pytest.mark.parametrize(
@@ -252,7 +251,7 @@ async def test_notice_within_a_turn_leaves_no_claim_when_the_engine_stops(scene)
     notices.turn = "u1"
     await notices.run_for(3)
     assert notices.added
-    assert announced_mail.count_unread_if_not_yet_notified(scene.home, "h", "s")
+    assert notice_claims.count_unread_if_unclaimed(scene.home, "h", "s")
 
 
 @pytest.mark.parametrize(
@@ -261,6 +260,6 @@ async def test_notice_within_a_turn_leaves_no_claim_when_the_engine_stops(scene)
 async def test_hook_waits_a_minute_behind_a_draft_only_for_a_user_who_is_there(scene, is_user_elsewhere, secs, is_told):
     notices = Notices(scene, IDLE.replace(agent="claude", channel=BY_SIGNAL_FILE), make_row())
     notices.is_user_elsewhere = is_user_elsewhere
-    scene.write(mail_signals.get_mail_signal_file(scene.home, scene.environ, "s").path)
+    scene.write(signal_files.get_signal_file(scene.home, scene.environ, "s").path)
     await notices.run_for(secs)
     assert ("through its hook" in notices.core.log) == is_told

@@ -49,7 +49,7 @@ def test_long_overdue_timer_of_the_agent_is_not_relied_on(reset, continues):
     ],
 )
 def test_mail_notice_starts_no_turn_unless_the_session_is_clearly_idle(target, in_turn, may_notify):
-    assert notice_policy.can_notification_start_turn(target, in_turn=in_turn) == may_notify
+    assert notice_policy.can_notice_start_turn(target, in_turn=in_turn) == may_notify
 
 
 def test_occupant_is_not_at_rest_unless_it_is_known_to_be_idle():

@@ -6,7 +6,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from sot_tui.agents.channels import mail_signals
+from sot_tui.agents.channels import signal_files
 from sot_tui.agents.sessions import handle_links
 from sot_tui.base.errors import RefusedError, StdoutWriteError
 from sot_tui.cli.commands import hook as verb, notify
@@ -50,7 +50,7 @@ def replace(monkeypatch):
 
 @pytest.fixture
 def bell():
-    signal_file = mail_signals.get_mail_signal_file(get_current_comm_home(), os.environ, SESSION)
+    signal_file = signal_files.get_signal_file(get_current_comm_home(), os.environ, SESSION)
     signal_file.create(1)
     return signal_file
 
@@ -89,7 +89,7 @@ def test_error_does_not_stop_the_turn(hook, replace, error):
 
 
 def test_hook_creates_no_message_folder_and_reports_an_unreadable_registry(hook, run, monkeypatch, replace):
-    announce = replace(mail_notice, "mark_mail_announced_if_notice_due", result=False)
+    announce = replace(mail_notice, "claim_mail_if_notice_is_due", result=False)
     assert hook("mail") == (0, "", "")
     run.registry("damaged")
     assert "could not be read" in hook("blocked")[2]
@@ -104,20 +104,20 @@ def test_sub_agent_changes_neither_the_turn_nor_the_conversation(hook, bell, rep
     recorders = [replace(hook_events, name) for name in ("record_interrupt", "record_turn_failure")]
     link = replace(handle_links, "link_handle_to_session")
     hook("after-tool", agent_id="sub")
-    assert not bell.has_flag_file(mail_signals.TURN)
-    bell.create_flag_file(mail_signals.TURN)
+    assert not bell.has_flag_file(signal_files.TURN)
+    bell.create_flag_file(signal_files.TURN)
     for event in ("interrupt", "failure"):
         hook(event, agent_id="sub")
-    assert bell.has_flag_file(mail_signals.TURN)
+    assert bell.has_flag_file(signal_files.TURN)
     assert not any(recorder.called for recorder in recorders)
     assert SESSION not in str(link.call_args_list)
     assert '"deny"' in hook("subagent", agent_id="sub", tool_name="Bash", tool_input={"command": "sot-tui poll"})[1]
 
 
 def test_bell_wakes_only_an_idle_agent_and_only_for_its_own_file(hook, bell, replace):
-    replace(mail_notice, "mark_mail_announced_if_notice_due", result=True)
+    replace(mail_notice, "claim_mail_if_notice_is_due", result=True)
     assert [hook("bell", file_path=path)[0] for path in (bell.path, "/other")] == [2, 0]
-    bell.create_flag_file(mail_signals.TURN)
+    bell.create_flag_file(signal_files.TURN)
     assert hook("bell", file_path=bell.path)[0] == 0
 
 
@@ -126,9 +126,9 @@ def test_extended_turn_is_not_announced_as_over(hook, bell, replace):
     extended = replace(turn_end, "record_that_turn_was_extended")
     discarded = replace(turn_end, "discard_unsent_notice_files")
     push = replace(notify, "send_push_for_hook_input")
-    bell.create_flag_file(mail_signals.TURN)
+    bell.create_flag_file(signal_files.TURN)
     assert '"block"' in hook("stop", "--notify")[1]
-    assert (bell.has_flag_file(mail_signals.TURN), push.called, extended.call_count) == (True, False, 1)
+    assert (bell.has_flag_file(signal_files.TURN), push.called, extended.call_count) == (True, False, 1)
     replace(verb, "write_stdout").side_effect = StdoutWriteError("closed", quiet=True)
     hook("stop")
     assert (extended.call_count, discarded.call_count) == (1, 1)
@@ -150,7 +150,7 @@ def test_session_outside_the_dashboard_is_joined_and_approved_only_after_setup(h
 
 def test_turn_flag_lasts_from_the_prompt_to_the_stop_even_without_a_registry(hook, run, bell, replace):
     hook("prompt", prompt="go")
-    assert bell.has_flag_file(mail_signals.TURN)
+    assert bell.has_flag_file(signal_files.TURN)
     call = {"tool_name": "Bash", "tool_input": {"command": "ls"}}
     bell.create_flag_file(flag := hook_input.HookInput(call).tool_call_hash(os.environ))
     hook("after-tool", **call)
@@ -158,4 +158,4 @@ def test_turn_flag_lasts_from_the_prompt_to_the_stop_even_without_a_registry(hoo
     run.registry("damaged")
     decide = replace(turn_end, "decide_turn_end_without_registry", Mock(notes=()))
     hook("stop")
-    assert (decide.call_count, bell.has_flag_file(mail_signals.TURN)) == (1, False)
+    assert (decide.call_count, bell.has_flag_file(signal_files.TURN)) == (1, False)

@@ -4,7 +4,7 @@ import os
 
 import pytest
 
-from sot_tui.agents.channels import mail_signals
+from sot_tui.agents.channels import signal_files
 from sot_tui.agents.sessions import handle_links
 from sot_tui.hooks import mail_notice
 from sot_tui.hooks.hook_input import HookInput
@@ -17,7 +17,7 @@ pytestmark = pytest.mark.guard
 
 
 def announce(scene, **fields):
-    return mail_notice.mark_mail_announced_if_notice_due(scene.home, "h", HookInput({"session_id": "s", **fields}))
+    return mail_notice.claim_mail_if_notice_is_due(scene.home, "h", HookInput({"session_id": "s", **fields}))
 
 
 @pytest.mark.usefixtures("agent")
@@ -47,14 +47,12 @@ def test_mail_is_not_announced_if_it_cannot_be_marked_as_announced(scene):
 @pytest.mark.usefixtures("agent")
 def test_announced_mail_and_an_interrupted_turn_are_remembered_across_a_clear(scene):
     scene.write_inbox("h", "hi")
-    mail_notice.set_up_new_mail_signal_file(scene.home, scene.environ, HookInput({"session_id": "s"}))
-    mail_signals.get_mail_signal_file(scene.home, scene.environ, "s").create_flag_file(mail_signals.TURN)
+    mail_notice.set_up_signal_file(scene.home, scene.environ, HookInput({"session_id": "s"}))
+    signal_files.get_signal_file(scene.home, scene.environ, "s").create_flag_file(signal_files.TURN)
     assert announce(scene)
-    mail_notice.set_up_new_mail_signal_file(
-        scene.home, scene.environ, HookInput({"session_id": "t", "source": "clear"})
-    )
+    mail_notice.set_up_signal_file(scene.home, scene.environ, HookInput({"session_id": "t", "source": "clear"}))
     assert not announce(scene, session_id="t")
-    assert mail_signals.get_mail_signal_file(scene.home, scene.environ, "t").has_flag_file(mail_signals.TURN)
+    assert signal_files.get_signal_file(scene.home, scene.environ, "t").has_flag_file(signal_files.TURN)
 
 
 def test_mail_is_announced_in_a_terminal_started_by_an_agent_and_in_a_new_conversation(scene):
@@ -65,5 +63,5 @@ def test_mail_is_announced_in_a_terminal_started_by_an_agent_and_in_a_new_conver
     scene.processes.run_below(500)
     for name in ("s", "t"):
         event = HookInput({"session_id": name, "source": "resume"})
-        mail_notice.set_up_new_mail_signal_file(scene.home, scene.environ, event)
+        mail_notice.set_up_signal_file(scene.home, scene.environ, event)
         assert announce(scene, session_id=name)

@@ -5,7 +5,7 @@ import socket
 import pytest
 
 from sot_tui.agents import claude, codex
-from sot_tui.agents.channels import mail_signals
+from sot_tui.agents.channels import signal_files
 from sot_tui.base import start_lock
 from sot_tui.client import hook_to_engine
 from sot_tui.hooks import permission_hook
@@ -24,7 +24,7 @@ def set_status(scene, status, since=0):
 
 
 def watch(scene, table=claude.TABLE, **tool_input):
-    signal_file = mail_signals.get_mail_signal_file(scene.home, scene.environ, "s")
+    signal_file = signal_files.get_signal_file(scene.home, scene.environ, "s")
     signal_file.create(500)
     event = HookInput({"tool_name": "Bash", "tool_input": tool_input})
     return permission_hook.PermissionDialogWatcher(scene.home, scene.environ, table, signal_file, event)
@@ -34,7 +34,7 @@ CLOSINGS = {
     "the agent exits": lambda scene, _: scene.processes.end(500),
     "the agent goes on": lambda scene, _: set_status(scene, "busy", 5),
     "its state is lost": lambda scene, _: (scene.user_home / ".claude/sessions/500.json").unlink(),
-    "the call finishes": lambda scene, dialog: mail_signals.get_mail_signal_file(
+    "the call finishes": lambda scene, dialog: signal_files.get_signal_file(
         scene.home, scene.environ, "s"
     ).delete_flag_file(dialog.mark),
     "the plan changes": lambda scene, _: scene.write("plan.md", "Another plan"),

@@ -5,9 +5,8 @@ from pathlib import Path
 import pytest
 
 from sot_tui.cli.shared import paged_poll
-from sot_tui.comm import frames, inbox, unread_cache
+from sot_tui.comm import frames, inbox, notice_claims, unread_cache
 from sot_tui.comm.poll_pages import PollOutputPage
-from sot_tui.identity import announced_mail
 from tests.protocol.unit.caller.mailing_session import session
 from tests.support.mailbox import TS
 
@@ -44,6 +43,6 @@ def test_unread_mail_is_counted_again_if_new_lines_change_what_the_cursor_means(
 
 def test_mail_notice_is_not_repeated_when_the_session_gets_a_new_id(session):
     count = inbox.UnreadCount(1, total=1, newest=1)
-    assert announced_mail.try_claim_unread_mail_notice(session.home, "old", count)
-    announced_mail.copy_last_notice_record(session.home, "old", "new")
-    assert not announced_mail.try_claim_unread_mail_notice(session.home, "new", count)
+    assert notice_claims.try_claim(session.home, "old", count)
+    notice_claims.copy_claim(session.home, "old", "new")
+    assert not notice_claims.try_claim(session.home, "new", count)

@@ -7,7 +7,7 @@ import signal
 import pytest
 
 from sot_tui.base import processes
-from sot_tui.identity.announced_mail import NOTICE
+from sot_tui.comm.notice_claims import NOTICE
 from tests.support.e2e.cli_sandbox import COMMAND
 from tests.support.polling import until
 from tests.system.live.fake_api import ToolCall

@@ -10,7 +10,7 @@ from functools import partial
 
 import pytest
 
-from sot_tui.identity.announced_mail import NOTICE
+from sot_tui.comm.notice_claims import NOTICE
 from sot_tui.wake.prompt import WAKE_LINE
 from tests.planned.night import git
 from tests.support.machine import AgentInRow

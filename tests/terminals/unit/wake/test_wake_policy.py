@@ -10,7 +10,7 @@ from sot_tui.wake import policy, prompt, replay
 from sot_tui.wake.attempt import (
     EndWakeAttemptStep,
     PressEnterStep,
-    TypeNewMailNoticeStep,
+    TypeNoticeStep,
     WaitAndRecheckStep,
     WakeAttempt,
     WakeAttemptMode,
@@ -306,7 +306,7 @@ def test_due_action_follows_from_the_mail_and_what_was_remembered(
 def _typed(goal: WakeAttemptMode = WakeAttemptMode.WAKE) -> WakeAttempt:
     typist = WakeAttempt(goal, AgentStateForWakeDecision(), 0.0)
     assert typist.choose_next_step(TerminalObservation(free()), 0.0) == WaitAndRecheckStep(policy.SCREEN_CHANGING)
-    assert isinstance(typist.choose_next_step(TerminalObservation(free()), 1.5), TypeNewMailNoticeStep)
+    assert isinstance(typist.choose_next_step(TerminalObservation(free()), 1.5), TypeNoticeStep)
     return typist
 
 
@@ -315,9 +315,9 @@ def test_time_without_output_counts_towards_the_still_period(quiet_s: float, wai
     attempt = WakeAttempt(WakeAttemptMode.WAKE, AgentStateForWakeDecision(), 100.0)
     for secs in (0.0, 0.25, 0.5, 1.25, 1.5):
         step = attempt.choose_next_step(TerminalObservation(free(), quiet_s=quiet_s + secs), 100.0 + secs)
-        if isinstance(step, TypeNewMailNoticeStep):
+        if isinstance(step, TypeNoticeStep):
             break
-    assert (type(step), secs) == (TypeNewMailNoticeStep, wait_s)
+    assert (type(step), secs) == (TypeNoticeStep, wait_s)
 
 
 def test_typist_presses_enter_and_finishes_once_the_line_stands_alone() -> None:
@@ -359,7 +359,7 @@ def test_typist_types_nothing_and_restarts_the_hold_if_the_screen_changed_at_the
     assert not typist.enter_pending
     moved = free(above="─" * 70 + " label " + "─" * 3)
     assert typist.choose_next_step(TerminalObservation(moved), 1.6) == WaitAndRecheckStep(policy.SCREEN_CHANGING)
-    assert isinstance(typist.choose_next_step(TerminalObservation(moved), 3.1), TypeNewMailNoticeStep)
+    assert isinstance(typist.choose_next_step(TerminalObservation(moved), 3.1), TypeNoticeStep)
 
 
 def test_missed_enter_stays_pending_until_it_is_sent() -> None:
@@ -442,7 +442,7 @@ def test_screen_without_an_input_box_reports_a_dialog_only_if_one_is_open(
 @pytest.mark.parametrize(("width", "rows"), [(42, 1), (41, 2), (22, 2), (21, 3), (14, 3), (13, 4), (11, 4), (1, 4)])
 def test_line_takes_no_extra_row_in_an_input_box_that_is_just_wide_enough(width: int, rows: int) -> None:
     """Its words as they are wrapped: `[sot-comm] you` has 14 signs, `mail: run comm-poll.sh` 22, the whole line 42."""
-    assert prompt.count_new_mail_notice_rows(width) == rows
+    assert prompt.count_notice_rows(width) == rows
 
 
 @pytest.mark.parametrize(("columns", "verdict"), [(18, InputBoxAvailability.FREE), (17, InputBoxAvailability.REFUSED)])

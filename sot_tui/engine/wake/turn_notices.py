@@ -2,11 +2,11 @@
 
 Such a notice counts for that turn only. The server drops it if the turn is interrupted, it can arrive just after the
 model's last request, and a model at work may put it off. So when the turn is over, the claim on the mail is released,
-and whatever is still unread is announced as it would be to any idle session.
+and if any is still unread, the session is notified like any idle one.
 """
 
 from sot_tui.base.records import Record
-from sot_tui.identity import announced_mail
+from sot_tui.comm import notice_claims
 lazy from sot_tui.agents.adapters.server import AgentServer
 lazy from sot_tui.agents.sessions.session import Session
 lazy from sot_tui.comm.home import CommHome
@@ -43,14 +43,14 @@ class TurnNotifier:
         is_repeat = notice == self._last_try
         if is_repeat and not self.has_claim:  # the server has refused it
             return False
-        if not announced_mail.try_claim_unread_mail_notice(self._home, self._session_id, count):
+        if not notice_claims.try_claim(self._home, self._session_id, count):
             return False
         if is_repeat:  # the poll that the last notice asks for will show this mail too
             return False
         self._last_try = notice
         self.has_claim = True
         # After an error of the connection the notice may still arrive, so the claim stays.
-        if not server.add_notice_to_turn(self._session_id, announced_mail.NOTICE):
+        if not server.add_notice_to_turn(self._session_id, notice_claims.NOTICE):
             self.release_claim()
             raise ConnectionError("its server did not take the notice")
         return True
@@ -58,4 +58,4 @@ class TurnNotifier:
     def release_claim(self) -> None:
         if self.has_claim:
             self.has_claim = False
-            announced_mail.forget_last_mail_notice(self._home, self._session_id)
+            notice_claims.release_claim(self._home, self._session_id)

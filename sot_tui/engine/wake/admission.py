@@ -1,4 +1,4 @@
-"""Decides whether new mail may start an agent's turn now, for the wake and for the other notices alike."""
+"""Decides whether new mail may start an agent's turn now, whether its notice is typed or goes by a channel."""
 
 from sot_tui.agents import catalog
 from sot_tui.agents.report import WORKING

@@ -3,7 +3,7 @@
 Terminals are checked every two seconds, and at once when mail arrives. `wake.policy` and `wake.attempt` decide from a
 screen snapshot what may be typed, and when (WAK-01 to WAK-11). The terminal's typist does the typing.
 Unread mail is counted under the shared inbox lock, and again just before typing; a locked inbox is retried at
-the next check. Earlier wake-ups are remembered only in memory, so after a restart each terminal is checked once and
+the next check. Earlier wakes are remembered only in memory, so after a restart each terminal is checked once and
 gets at most an Enter. No other code types without a request from the user, and this code types no other keys.
 """
 
@@ -15,24 +15,23 @@ from sot_tui.agents.input_boxes import SHELL_MODE
 from sot_tui.base.clock import parse_timestamp
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.records import Record
-from sot_tui.comm import inbox, registry
+from sot_tui.comm import inbox, notice_claims, registry
 from sot_tui.comm.registry_json import Registry
 from sot_tui.engine.client import InboxMessage, MessageKind, YesNoUnknown
-from sot_tui.engine.mail.vim_settings import VimSettingsReader
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_next_poll
 from sot_tui.engine.terminals.capsule import keys
 from sot_tui.engine.terminals.capsule.emulation import extract_input_modes
 from sot_tui.engine.terminals.capsule.write_results import WriteRefused, WriteUnanswered, Written
 from sot_tui.engine.terminals.observation import build_terminal_observation
 from sot_tui.engine.terminals.row import FINAL_PHASES, Row, TerminalPhase, TerminalRequestRefused
+from sot_tui.engine.wake.vim_settings import VimSettingsReader
 from sot_tui.fleet import mail_notice_failures
 from sot_tui.fleet.values.mail import MailNoticeFailure
-from sot_tui.identity import announced_mail as marks
 from sot_tui.wake import policy, prompt
 from sot_tui.wake.attempt import (
     EndWakeAttemptStep,
     PressEnterStep,
-    TypeNewMailNoticeStep,
+    TypeNoticeStep,
     WaitAndRecheckStep,
     WakeAttempt,
     WakeAttemptMode,
@@ -76,7 +75,7 @@ _LASTING_REASONS = prompt.DRAFT_REASONS | {SHELL_MODE, policy.VIM, prompt.TOO_NA
 """What keeps the line from being typed until the user does something about it."""
 
 
-class AnnouncedInboxRange(Record):
+class WokenInboxRange(Record):
     """The first and last inbox line of the messages that an agent was woken up to read."""
 
     first: int
@@ -88,10 +87,10 @@ class WakeService:
 
     Each address gets at most one task at a time. The task counts the unread mail, asks `wake.policy` whether a wake is
     due, and runs a `WakeAttempt` against the terminal's screen. A wake has two steps, the line and then Enter, and a
-    dialog or the user can interrupt it in between. So the service remembers for each address which mail it has
-    announced, whether Enter is still owed, and why the last attempt stopped.
+    dialog or the user can interrupt it in between. So the service remembers for each address which mail it woke
+    the agent for, whether Enter is still owed, and why the last attempt stopped.
 
-    A *claimant* is a terminal that has not ended and uses the address. An address with several is never woken.
+    A *holder* is a terminal that has not ended and uses the address. An address with several is never woken.
     """
 
     def __init__(  # noqa: PLR0913  (the callbacks keep it apart from the engine's core)
@@ -103,19 +102,18 @@ class WakeService:
         blocking: ThreadRunner,
         log: Callable[[str, bool], None],
         on_reasons: Callable[[Mapping[str, MailNoticeFailure]], None],
-        get_notifiable: Callable[[], Mapping[str, Session]] = dict,
+        get_sessions_with_channel: Callable[[], Mapping[str, Session]] = dict,
         explain_hold: Callable[[str], str] = lambda _: "",
         on_woken: Callable[[str], None] = lambda _: None,
     ) -> None:
         """Set up the service without starting it.
 
         `blocking` runs disk work in threads, and `log` logs a line. `on_reasons` is called with the reason why each
-        agent could not be woken. `get_notifiable` returns the sessions that have a second way to learn of new mail,
-        besides typing. Before typing to such a session, this service marks its mail as announced, so that it is not
-        notified twice. `explain_hold` says why mail may not start a turn of the agent at an address. `on_woken` gets
-        the id of a terminal in which the line is about to be sent.
+        agent could not be woken. `get_sessions_with_channel` returns the sessions whose mail must be claimed before
+        typing. `explain_hold` says why mail may not start a turn of the agent at an address. `on_woken` gets the id of
+        a terminal in which the line is about to be sent.
         """
-        self._get_notifiable = get_notifiable
+        self._get_sessions_with_channel = get_sessions_with_channel
         self._explain_hold = explain_hold
         self._on_woken = on_woken
         self._home = home
@@ -127,8 +125,8 @@ class WakeService:
         self._last_wakes: dict[str, LastWakeRecord] = {}
         self._row_ids: dict[str, str] = {}
         """For each address, the terminal that had it at the last check."""
-        self._spans: dict[str, list[AnnouncedInboxRange]] = {}
-        """For each address, the inbox lines that its recent wakes announced."""
+        self._spans: dict[str, list[WokenInboxRange]] = {}
+        """For each address, the inbox lines that its recent wakes were for."""
         self._idle_periods: dict[str, policy.ScreenStillnessTracker] = {}
         """For each address, how long its screen has been still. This carries over from one attempt to the next."""
         self._first_check_deadlines: dict[str, float] = {}
@@ -178,14 +176,14 @@ class WakeService:
         `fingerprints` maps each address to a value that changes whenever its inbox does. An agent is normally skipped
         if it had no unread mail and that value is unchanged.
         """
-        claimed: dict[str, list[Row]] = {}
+        rows_by_handle: dict[str, list[Row]] = {}
         for row in self._rows.list_rows():
             handle = self._rows.addresses.get_mail_address(row)
             if handle and row.phase not in FINAL_PHASES:
-                claimed.setdefault(handle, []).append(row)
-        for stale_handle in self._reasons.keys() - claimed.keys():
+                rows_by_handle.setdefault(handle, []).append(row)
+        for stale_handle in self._reasons.keys() - rows_by_handle.keys():
             self._set_reason_for_not_waking(stale_handle, "")
-        for handle, claimants in claimed.items():
+        for handle, holders in rows_by_handle.items():
             task = self._tasks.get(handle)
             if task is not None and not task.done():
                 continue
@@ -194,13 +192,13 @@ class WakeService:
             )
             # An earlier wake may still owe its Enter, and only a check can complete or forget it.
             has_nothing_to_do = is_still_empty and handle not in self._last_wakes
-            if has_nothing_to_do and not self._is_first_check_pending(claimants[0]):
+            if has_nothing_to_do and not self._is_first_check_pending(holders[0]):
                 self._set_reason_for_not_waking(handle, "")
             else:
                 self._tasks[handle] = asyncio.create_task(
-                    self._wake_agent_catching_errors(handle, claimants), name=f"sot-wake-{handle}"
+                    self._wake_agent_catching_errors(handle, holders), name=f"sot-wake-{handle}"
                 )
-        for stale_handle in self._tasks.keys() - claimed.keys():
+        for stale_handle in self._tasks.keys() - rows_by_handle.keys():
             if self._tasks[stale_handle].done():
                 del self._tasks[stale_handle]
                 self._empty_mailboxes.pop(stale_handle, None)
@@ -213,7 +211,7 @@ class WakeService:
         spans = self._spans.get(message.inbox, [])
         if any(span.first <= message.line <= span.last for span in spans):
             return YesNoUnknown.YES
-        # The wake-up for an older message may have been forgotten.
+        # The wake for an older message may have been forgotten.
         if len(spans) == SPANS_KEPT and message.line < spans[0].first:
             return YesNoUnknown.UNKNOWN
         is_waiting = message.kind is MessageKind.DIRECTED and not message.read and message.inbox in self._reasons
@@ -233,9 +231,9 @@ class WakeService:
 
     # -- one row -----------------------------------------------------------------------------------------------------
 
-    async def _wake_agent_catching_errors(self, handle: str, claimants: list[Row]) -> None:
+    async def _wake_agent_catching_errors(self, handle: str, holders: list[Row]) -> None:
         try:
-            await self._wake_agent_if_mail_unread(handle, claimants)
+            await self._wake_agent_if_mail_unread(handle, holders)
         except Exception as error:  # noqa: BLE001  (any error is reported, and costs this row only one tick)
             message = error.strerror if isinstance(error, OSError) else f"{type(error).__name__}: {error}"
             self._set_reason_for_not_waking(handle, f"its wake failed: {message}")
@@ -245,9 +243,9 @@ class WakeService:
         deadline = self._first_check_deadlines.setdefault(row.run, self._monotonic_now() + FIRST_CHECK_SECS)
         return self._monotonic_now() < deadline
 
-    async def _wake_agent_if_mail_unread(self, handle: str, claimants: list[Row]) -> None:
+    async def _wake_agent_if_mail_unread(self, handle: str, holders: list[Row]) -> None:
         """Check one address, make one attempt to wake its agent if that is due, and record why it was not woken."""
-        row = claimants[0]
+        row = holders[0]
         if self._row_ids.get(handle, row.id) != row.id:  # a new agent knows nothing of its predecessor's notice
             self._last_wakes.pop(handle, None)
         self._row_ids[handle] = row.id
@@ -257,15 +255,15 @@ class WakeService:
             return
         blocker = ""
         if counted.unread:
-            blocker = self._explain_hold(handle) or self._explain_why_agent_cannot_be_woken(claimants)
+            blocker = self._explain_hold(handle) or self._explain_why_agent_cannot_be_woken(holders)
         # An agent without unread mail has no `blocker` to report, but its terminal may be off limits all the same.
-        if blocker or self._explain_why_agent_cannot_be_woken(claimants):
+        if blocker or self._explain_why_agent_cannot_be_woken(holders):
             self._set_reason_for_not_waking(handle, blocker)
             return
         session_id = self._find_session_to_notify_of_mail(handle, counted)
         if session_id:
-            has_unannounced = await self._blocking(marks.has_mail_since_last_notice, self._home, session_id, counted)
-            if not has_unannounced:
+            is_unclaimed = await self._blocking(notice_claims.has_unclaimed_mail, self._home, session_id, counted)
+            if not is_unclaimed:
                 # The session has been notified in another way. Count that as a wake, so that only the reminder is left.
                 self._last_wakes[handle] = LastWakeRecord(counted.newest, self._monotonic_now())
         due = policy.choose_next_wake_action(
@@ -314,20 +312,20 @@ class WakeService:
             has_newer_mail = counted.newest > last_wake.newest
             if not has_newer_mail or last_wake.enter_pending:
                 return ""
-        session = self._get_notifiable().get(handle)
+        session = self._get_sessions_with_channel().get(handle)
         return session.id if session else ""
 
-    def _explain_why_agent_cannot_be_woken(self, claimants: list[Row]) -> str:
+    def _explain_why_agent_cannot_be_woken(self, holders: list[Row]) -> str:
         """Return why an agent with unread mail cannot be woken at all; empty if it can."""
-        if len(claimants) > 1:
+        if len(holders) > 1:
             return HANDLE_CONFLICT
-        row = claimants[0]
+        row = holders[0]
         if reason := policy.why_typing_is_forbidden(AgentStateForWakeDecision(self._rows.get_definition(row.agent))):
             return reason
         return "" if row.phase is TerminalPhase.READY else f"{NOT_READY} ({row.phase.value})"
 
     async def _attempt_wake(self, row: Row, handle: str, counted: inbox.UnreadCount, goal: WakeAttemptMode) -> str:
-        """Try once to wake an agent: watch its screen, type the wake-up line, check it, and press Enter.
+        """Try once to wake an agent: watch its screen, type the notice, check it, and press Enter.
 
         Returns why the attempt stopped early, or "" if everything was sent.
         """
@@ -357,13 +355,13 @@ class WakeService:
             if prompt.read_input_box_state(snapshot.screen, definition).vim:
                 self._runs_in_vim_mode.add(row.run)
             step = attempt.choose_next_step(build_terminal_observation(snapshot, definition), self._monotonic_now())
-            if not has_turn and isinstance(step, TypeNewMailNoticeStep | PressEnterStep):
+            if not has_turn and isinstance(step, TypeNoticeStep | PressEnterStep):
                 await turn.enter_async_context(typist.turn)
                 has_turn = True
             match step:
                 case WaitAndRecheckStep():
                     await asyncio.sleep(ECHO_POLL_SECS if attempt.enter_pending else SCREEN_POLL_SECS)
-                case TypeNewMailNoticeStep():
+                case TypeNoticeStep():
                     if reason := await self._type_notice(row, handle, attempt, snapshot, counted):
                         attempt.roll_back_unperformed_step()
                         return reason
@@ -375,7 +373,7 @@ class WakeService:
     async def _type_notice(
         self, row: Row, handle: str, attempt: WakeAttempt, snapshot: TerminalSnapshot, counted: inbox.UnreadCount
     ) -> str:
-        """Type the wake-up line into an agent's terminal. Return why the attempt must end instead, or "".
+        """Type the notice into an agent's terminal. Return why the attempt must end instead, or "".
 
         Watching the screen took time, so the mail is counted and the policy is asked once more. If the screen has
         changed since `snapshot`, nothing is typed and the step is rolled back, so that the attempt looks again.
@@ -393,12 +391,12 @@ class WakeService:
             return reason
         session_id = self._find_session_to_notify_of_mail(handle, recounted)
         if session_id:
-            # The session's hooks can announce the same mail. Only whoever claims the notice first may give it.
-            has_claimed = await self._blocking(marks.try_claim_unread_mail_notice, self._home, session_id, recounted)
+            # The session's hooks may be about to notify it of the same mail.
+            has_claimed = await self._blocking(notice_claims.try_claim, self._home, session_id, recounted)
             if not has_claimed:
                 return READ_MEANWHILE
         first_unread = recounted.newest - recounted.unread + 1
-        span = AnnouncedInboxRange(first=first_unread, last=max(recounted.newest, counted.newest))
+        span = WokenInboxRange(first=first_unread, last=max(recounted.newest, counted.newest))
         # Record the wake before typing, so that the line is never typed twice, whatever happens meanwhile.
         previous = self._last_wakes.get(handle)
         self._last_wakes[handle] = LastWakeRecord(span.last, self._monotonic_now(), enter_pending=True)
@@ -411,7 +409,7 @@ class WakeService:
             case WriteRefused():
                 attempt.roll_back_unperformed_step()
                 if session_id:
-                    await self._blocking(marks.forget_last_mail_notice, self._home, session_id)
+                    await self._blocking(notice_claims.release_claim, self._home, session_id)
                 if previous is None:
                     del self._last_wakes[handle]
                 else:
@@ -451,8 +449,7 @@ class WakeService:
         if attempt.enter_pending and not last_wake.enter_pending:
             self._last_wakes[handle] = last_wake.replace(enter_pending=True)
         elif attempt.found_free and last_wake.enter_pending:
-            # The line has left the input box, so no Enter is pending. The same mail is announced again only after ten
-            # minutes.
+            # The line has left the input box, so no Enter is pending. A reminder follows only after ten minutes.
             had_enter = bool(last_wake.not_before)
             is_lost = not had_enter or attempt.user_typed_at >= last_wake.at
             self._last_wakes[handle] = last_wake.replace(enter_pending=False, is_lost=is_lost)

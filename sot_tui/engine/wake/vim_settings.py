@@ -1,7 +1,7 @@
 """Reads from an agent's settings files whether vim mode is enabled.
 
-An agent in vim mode is never woken by typing, because it could take the wake-up line for editor commands. Its screen
-does not always show the mode, so `engine.mail.waking` asks the settings too.
+An agent in vim mode is never woken by typing, because it could take the notice for editor commands. Its screen
+does not always show the mode, so `engine.wake.typed_notices` asks the settings too.
 """
 
 import re

@@ -1,7 +1,4 @@
-"""Notifies agent sessions of new mail, by the rules in `fleet.notice_policy`.
-
-Both the engine and an agent's hooks can announce mail. To avoid a double notice, whichever does so first records the
-messages as announced (it claims them).
+"""Notifies sessions of new mail through their channels, without typing.
 
 If a session watches a signal file, the engine only touches that file, which makes the agent run its hook. The engine
 repeats this with backoff until the hook has claimed the messages. For Codex, the engine claims the messages and sends
@@ -13,20 +10,19 @@ from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass
 
 from sot_tui.agents.adapters.lookup import get_adapter
-from sot_tui.agents.channels import mail_signals
+from sot_tui.agents.channels import signal_files
 from sot_tui.agents.definition import DAY_S
 from sot_tui.agents.sessions.session import BY_SERVER, BY_SIGNAL_FILE, Session
 from sot_tui.base import paths
-from sot_tui.comm import inbox
+from sot_tui.comm import inbox, notice_claims
 from sot_tui.engine.client import EventTopic
-from sot_tui.engine.mail.admission import admit_mail
-from sot_tui.engine.mail.turn_notices import TurnNotifier
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
+from sot_tui.engine.wake.admission import admit_mail
+from sot_tui.engine.wake.turn_notices import TurnNotifier
 from sot_tui.fleet import notice_policy
 from sot_tui.fleet.lifecycle.status import explain_why_mail_must_wait
 from sot_tui.fleet.roster import get_roster
-from sot_tui.identity import announced_mail
 lazy from sot_tui.agents.adapters.server import AgentServer
 lazy from sot_tui.engine.core import EngineCore
 lazy from sot_tui.engine.executors import ThreadRunner
@@ -48,12 +44,12 @@ class _MailNoticeState:
     total: int = -1
     count: inbox.UnreadCount | None = None
     idle_since: float | None = None
-    """When the session was first seen idle with unannounced mail."""
+    """When the session was first seen idle with unclaimed mail."""
     tries: int = 0
     not_before: float = 0.0
 
 
-class MailNoticeService:
+class ChannelNoticeService:
     """The background service that notifies sessions of unread mail."""
 
     def __init__(
@@ -97,7 +93,7 @@ class MailNoticeService:
                 checked_mail = core.fleet.mail
                 for handle in [handle for handle, task in self._tasks.items() if task.done()]:
                     self._tasks.pop(handle).result()  # raises a task's error, so that the service reports it
-                notifiable = notice_policy.find_sessions_notifiable_without_typing(core.fleet)
+                notifiable = notice_policy.find_sessions_with_channel(core.fleet)
                 due = {handle: session for handle, session in notifiable.items() if core.fleet.get_mail(handle).unread}
                 self._drop_batches_except(due)
                 for handle in due.keys() - self._tasks.keys():
@@ -125,11 +121,11 @@ class MailNoticeService:
     async def _remove_files_of_ended_sessions(self) -> None:
         environ = self._core.environ
         running = {session.id for session in self._core.fleet.sessions.values()}
-        for folder in (mail_signals.mail_signal_folder(environ), paths.usage_data_folder(environ)):
-            await self._blocking(mail_signals.remove_ended_session_files, self._home, environ, running, folder)
+        for folder in (signal_files.get_signal_folder(environ), paths.usage_data_folder(environ)):
+            await self._blocking(signal_files.remove_ended_session_files, self._home, environ, running, folder)
 
     async def _notify_session_of_mail_if_due(self, handle: str, session: Session) -> None:
-        """Send one notice if the session is idle, has unannounced mail, and its backoff has passed.
+        """Send one notice if the session is idle, has unclaimed mail, and its backoff has passed.
 
         An agent that is woken by typing gets this notice only as a fallback. While the user is in its terminal, they
         first get time to finish their draft.
@@ -151,7 +147,7 @@ class MailNoticeService:
             return
         now = self._home.clock.monotonic()
         batch.idle_since = batch.idle_since or now
-        is_typed = notice_policy.is_notified_by_typed_prompt(get_roster(fleet).at_address(handle))
+        is_typed = notice_policy.is_notified_by_typing(get_roster(fleet).at_address(handle))
         if admit_mail(self._core, handle) or now < batch.not_before:
             return
         may_still_be_typed = is_typed and now - batch.idle_since < notice_policy.FALLBACK_AFTER_SECS
@@ -179,11 +175,11 @@ class MailNoticeService:
         if notifier.has_claim:
             await in_server_thread(lambda: notifier.release_claim_if_turn_ended(self._find_server(session), session))
         fleet = self._core.fleet
-        if not notice_policy.can_notification_join_turn(session):
+        if not notice_policy.can_notice_join_turn(session):
             return
         if explain_why_mail_must_wait(fleet, get_roster(fleet).at_address(handle), self._home.clock.now()):
             return
-        count = await self._blocking(self._count_unannounced, handle, session, batch, fleet.get_mail(handle).total)
+        count = await self._blocking(self._count_unclaimed, handle, session, batch, fleet.get_mail(handle).total)
         if count is None:
             return
         was_added = await in_server_thread(lambda: notifier.notify(self._find_server(session), session, count))
@@ -194,38 +190,36 @@ class MailNoticeService:
         self, handle: str, session: Session, batch: _MailNoticeState, total: int
     ) -> inbox.UnreadCount | None:
         """Return a session's unread count if it is idle and has mail that it was not notified of, otherwise None."""
-        signal_files = mail_signals.get_mail_signal_file(self._home, self._core.environ, session.id)
-        if not notice_policy.can_notification_start_turn(
-            session, in_turn=signal_files.has_flag_file(mail_signals.TURN)
-        ):
+        signal_file = signal_files.get_signal_file(self._home, self._core.environ, session.id)
+        if not notice_policy.can_notice_start_turn(session, in_turn=signal_file.has_flag_file(signal_files.TURN)):
             return None
-        return self._count_unannounced(handle, session, batch, total)
+        return self._count_unclaimed(handle, session, batch, total)
 
-    def _count_unannounced(
+    def _count_unclaimed(
         self, handle: str, session: Session, batch: _MailNoticeState, total: int
     ) -> inbox.UnreadCount | None:
         if (
             batch.total == total
             and batch.count
-            and not announced_mail.has_mail_since_last_notice(self._home, session.id, batch.count)
+            and not notice_claims.has_unclaimed_mail(self._home, session.id, batch.count)
         ):
             return None  # avoid recounting the same unread mail every second
         count = inbox.count_unread(self._home, handle)
         if not isinstance(count, inbox.UnreadCount):
             return None
-        # The earlier mail has been announced, so this is new mail and the backoff starts again.
-        if batch.count and not announced_mail.has_mail_since_last_notice(self._home, session.id, batch.count):
+        # The earlier mail has been claimed, so this is new mail and the backoff starts again.
+        if batch.count and not notice_claims.has_unclaimed_mail(self._home, session.id, batch.count):
             batch.tries = 0
             batch.not_before = 0.0
         batch.total = total
         batch.count = count
-        return count if announced_mail.has_mail_since_last_notice(self._home, session.id, count) else None
+        return count if notice_claims.has_unclaimed_mail(self._home, session.id, count) else None
 
     async def _send_mail_notice(self, handle: str, session: Session, count: inbox.UnreadCount) -> str:
         """Tell an agent session that it has new mail, and return a description for the log. Raises OSError."""
         if session.channel == BY_SIGNAL_FILE:
             await self._blocking(
-                mail_signals.get_mail_signal_file(self._home, self._core.environ, session.id).notify_session
+                signal_files.get_signal_file(self._home, self._core.environ, session.id).notify_session
             )
             return "told it through its hook"
         by_server = session.channel == BY_SERVER
@@ -234,19 +228,19 @@ class MailNoticeService:
             return await self._send_notice_as_prompt(agent.id, session, count)
 
         def queue_notice() -> str:
-            if not announced_mail.try_claim_unread_mail_notice(self._home, session.id, count):
+            if not notice_claims.try_claim(self._home, session.id, count):
                 return ""
             try:
                 if by_server:
                     is_accepted = self._queue_via_server(session)
                 else:
-                    is_accepted = get_adapter(session.agent).queue_message(session, announced_mail.NOTICE)
+                    is_accepted = get_adapter(session.agent).queue_message(session, notice_claims.NOTICE)
                 if not is_accepted:
                     raise ConnectionError("Codex did not take the notice")
             except TimeoutError:  # the notice may still arrive, so the claim stays
                 return "queued a notice that Codex has not confirmed yet"
             except OSError:
-                announced_mail.forget_last_mail_notice(self._home, session.id)
+                notice_claims.release_claim(self._home, session.id)
                 raise
             return "told it by its server" if by_server else "told it by codex queue"
 
@@ -255,17 +249,17 @@ class MailNoticeService:
 
     async def _send_notice_as_prompt(self, agent_id: str, session: Session, count: inbox.UnreadCount) -> str:
         """Codex's own queue takes nothing before the first turn has created the log. Raises OSError."""
-        if not await self._blocking(announced_mail.try_claim_unread_mail_notice, self._home, session.id, count):
+        if not await self._blocking(notice_claims.try_claim, self._home, session.id, count):
             return ""
-        result = await self._core.get(PromptDispatcher).send_prompt(agent_id, announced_mail.NOTICE, "")
+        result = await self._core.get(PromptDispatcher).send_prompt(agent_id, notice_claims.NOTICE, "")
         if not result.succeeded:
-            await self._blocking(announced_mail.forget_last_mail_notice, self._home, session.id)
+            await self._blocking(notice_claims.release_claim, self._home, session.id)
             raise ConnectionError(result.message)
         return "told it by a prompt"
 
     def _queue_via_server(self, session: Session) -> bool:
         server = self._find_server(session)
-        return server is not None and server.queue_message(session.id, announced_mail.NOTICE)
+        return server is not None and server.queue_message(session.id, notice_claims.NOTICE)
 
     def _find_server(self, session: Session) -> AgentServer | None:
         return next((server for server in self._sessions.list_servers() if server.has_thread(session.id)), None)

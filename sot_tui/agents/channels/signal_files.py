@@ -1,4 +1,4 @@
-"""Notifies an agent session of mail by touching an empty file that the agent watches (its mail signal file).
+"""Notifies an agent session of mail by touching an empty file that the agent watches (its signal file).
 
 The file carries no data: touching it makes the agent run sot-tui's hook, which checks for mail. The hook creates the
 file when it asks the agent to watch it. So if the file exists, the session can be notified this way. Hooks also keep
@@ -19,11 +19,11 @@ TURN = "turn"
 RETENTION_SECS = 30 * 86400.0
 
 
-def mail_signal_folder(environ: Mapping[str, str]) -> str:
+def get_signal_folder(environ: Mapping[str, str]) -> str:
     return f"{paths.tui_state_folder(environ)}/bells"
 
 
-class NewMailSignalFile(Record):
+class SignalFile(Record):
     """The file that is touched to notify one session of new mail. It may not exist yet."""
 
     home: CommHome
@@ -35,7 +35,7 @@ class NewMailSignalFile(Record):
         return os.path.exists(self.path)
 
     def create(self, agent_pid: int) -> str:
-        """Create this session's mail signal file, and record that process `agent_pid` now runs the session.
+        """Create this session's signal file, and record that process `agent_pid` now runs the session.
 
         Returns the id of that process's previous session, or "" if none was recorded. Raises OSError.
         """
@@ -59,7 +59,7 @@ class NewMailSignalFile(Record):
     def create_flag_file(self, mark: str) -> None:
         """Set the flag `mark` on this session, by creating an empty file named `<signal file>.<mark>`.
 
-        Does nothing if the session's mail signal file does not exist.
+        Does nothing if the session's signal file does not exist.
         """
         if self.exists:
             with suppress(OSError):
@@ -73,11 +73,9 @@ class NewMailSignalFile(Record):
         self.home.disk.close(self.home.disk.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC))
 
 
-def get_mail_signal_file(home: CommHome, environ: Mapping[str, str], session: str) -> NewMailSignalFile:
+def get_signal_file(home: CommHome, environ: Mapping[str, str], session: str) -> SignalFile:
     """Return the file that is touched to notify a session of mail. Its path is "" if the session id is invalid."""
-    return NewMailSignalFile(
-        home, f"{mail_signal_folder(environ)}/{session}" if is_valid_conversation_id(session) else ""
-    )
+    return SignalFile(home, f"{get_signal_folder(environ)}/{session}" if is_valid_conversation_id(session) else "")
 
 
 def remove_ended_session_files(
@@ -87,7 +85,7 @@ def remove_ended_session_files(
 
     `directory` defaults to the folder of the files that notify sessions of new mail.
     """
-    directory = directory or mail_signal_folder(environ)
+    directory = directory or get_signal_folder(environ)
     with suppress(OSError):
         for name in home.disk.listdir(directory):
             path = f"{directory}/{name}"

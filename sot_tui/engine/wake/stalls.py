@@ -9,18 +9,18 @@ import asyncio
 from collections.abc import Callable
 
 from sot_tui.agents import abilities
-from sot_tui.agents.channels import mail_signals
+from sot_tui.agents.channels import signal_files
 from sot_tui.agents.sessions.session import INTERRUPTED, Session
-from sot_tui.engine.mail import failed_polls, waking
+from sot_tui.comm import notice_claims
 from sot_tui.engine.terminals.capsule.capsule_client import CapsuleUnreachable
 from sot_tui.engine.terminals.editors import has_editor_open
+from sot_tui.engine.wake import failed_polls, typed_notices
 from sot_tui.fleet import notice_policy
 from sot_tui.fleet.lifecycle.status import explain_why_mail_must_wait
 from sot_tui.fleet.lifecycle.waits import NO_PLACE
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.terminals import LOADING
 from sot_tui.fleet.values.mail import MailNoticeFailure
-from sot_tui.identity import announced_mail
 from sot_tui.wake import input_box, intake, leftovers, policy, prompt
 lazy from sot_tui.agents.definition import AgentDefinition
 lazy from sot_tui.engine.core import EngineCore
@@ -54,7 +54,7 @@ _PLAIN_WORDS = {
     prompt.NO_BOX: BOX_HIDDEN,
     prompt.NO_GLYPH: BOX_HIDDEN,
     prompt.TOO_NARROW: "its terminal is too narrow for the notice",
-    waking.NOTICE_GONE: "the notice may have been deleted; give it a prompt",
+    typed_notices.NOTICE_GONE: "the notice may have been deleted; give it a prompt",
 }
 """The list's wording for those reasons that `screen` and `explain` give in short."""
 
@@ -114,20 +114,20 @@ class StalledMailWatch:
     async def _choose_patience(self, agent: AgentView) -> float:
         """Return how long an obstacle may last. One to typing passes if the agent is then told directly."""
         session = agent.session
-        if session and session.channel and notice_policy.is_notified_by_typed_prompt(agent):
-            will_be_told = await self._terminals.wake_pool.run(self._awaits_direct_notice, agent.address, session)
+        if session and session.channel and notice_policy.is_notified_by_typing(agent):
+            will_be_told = await self._terminals.wake_pool.run(self._awaits_channel_notice, agent.address, session)
             if will_be_told:
                 return notice_policy.FALLBACK_AFTER_SECS + STALL_SECS
         return STALL_SECS
 
-    def _awaits_direct_notice(self, address: str, session: Session) -> bool:
-        signal_file = mail_signals.get_mail_signal_file(self._core.home, self._core.environ, session.id)
-        in_turn = signal_file.has_flag_file(mail_signals.TURN)
-        can_start_turn = notice_policy.can_notification_start_turn(session, in_turn=in_turn)
-        return can_start_turn and self._has_unannounced_mail(address, session)
+    def _awaits_channel_notice(self, address: str, session: Session) -> bool:
+        signal_file = signal_files.get_signal_file(self._core.home, self._core.environ, session.id)
+        in_turn = signal_file.has_flag_file(signal_files.TURN)
+        can_start_turn = notice_policy.can_notice_start_turn(session, in_turn=in_turn)
+        return can_start_turn and self._has_unclaimed_mail(address, session)
 
-    def _has_unannounced_mail(self, address: str, session: Session) -> bool:
-        return announced_mail.count_unread_if_not_yet_notified(self._core.home, address, session.id) is not None
+    def _has_unclaimed_mail(self, address: str, session: Session) -> bool:
+        return notice_claims.count_unread_if_unclaimed(self._core.home, address, session.id) is not None
 
     async def _find_obstacle(self, agent: AgentView) -> str | None:
         """Return what keeps an idle agent from reading its mail, or None if the obstacle is known to pass."""
@@ -135,10 +135,10 @@ class StalledMailWatch:
         failure = fleet.mail_notice_failures.get(agent.address)
         if explain_why_mail_must_wait(fleet, agent, self._clock.now()) or (failure and failure.reason == NO_PLACE):
             return None
-        if notice_policy.is_notified_by_typed_prompt(agent):
+        if notice_policy.is_notified_by_typing(agent):
             return await self._find_obstacle_to_typing(agent, failure.reason if failure else None)
         session = agent.session
-        if session and not await self._terminals.wake_pool.run(self._has_unannounced_mail, agent.address, session):
+        if session and not await self._terminals.wake_pool.run(self._has_unclaimed_mail, agent.address, session):
             return LEFT_UNREAD
         if session and session.channel:
             return AFTER_INTERRUPT if session.report.kind == INTERRUPTED else NOTICE_IGNORED
