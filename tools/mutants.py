@@ -34,7 +34,7 @@ import pytest
 from tools import mutant_worker, mutations
 
 ROOT = Path(__file__).parents[1]
-_PACKAGES = ("base", "comm", "wire", "agents", "caller", "fleet", "work", "hooks", "setup", "wake")
+_PACKAGES = ("base", "comm", "client", "agents", "identity", "spawn", "fleet", "git", "hooks", "setup", "wake")
 DEFAULT_PATHS = (*(f"sot_tui/{package}" for package in _PACKAGES), "sot_tui/notify/claims.py")
 QUICK_TESTS = (
     *sorted(str(path.relative_to(ROOT)) for kind in ("unit", "properties") for path in ROOT.glob(f"tests/*/{kind}")),

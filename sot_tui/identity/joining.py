@@ -16,6 +16,7 @@ from sot_tui.agents.sessions import handle_links
 from sot_tui.base.clock import format_timestamp, parse_timestamp
 from sot_tui.base.errors import ExitCode, describe_error
 from sot_tui.base.records import Record
+from sot_tui.client.terminal_requests import SIDE_SHELL_HAS_NO_HANDLE, SIDE_SHELL_SUFFIX
 from sot_tui.comm import facts, names, registry, scratch
 from sot_tui.comm.facts import StatusSubcommand
 from sot_tui.comm.home import PROTOCOL_VERSION, CommHome
@@ -31,7 +32,6 @@ from sot_tui.identity.handle_choice import (
 )
 from sot_tui.identity.handle_owners import AddressOwnerLookup
 from sot_tui.identity.row_claims import NO_RULINGS
-from sot_tui.identity.rows import SIDE_SHELL_HAS_NO_HANDLE, SIDE_SHELL_SUFFIX
 from sot_tui.identity.session_identity import HandleOwnerKind, SessionIdentity, UserIdentityFileAndProject
 
 

@@ -7,10 +7,10 @@ before the daemon is asked to change anything.
 from collections.abc import Callable, Mapping
 
 from sot_tui.base import user_input
+from sot_tui.client import terminal_requests
+from sot_tui.client.terminal_requests import DaemonTerminalInfo, TerminalRequestFailure
 from sot_tui.comm import registry
 from sot_tui.comm.registry_lock import RegistryLockTimeout
-from sot_tui.identity import rows
-from sot_tui.identity.rows import DaemonTerminalInfo, TerminalRequestFailure
 from sot_tui.spawn.spawning import TerminalCommandFailure, TerminalCommandSuccess, explain_why_cannot_start_or_stop
 lazy from sot_tui.comm.home import CommHome
 lazy from sot_tui.identity.session_identity import SessionIdentity
@@ -37,9 +37,9 @@ def despawn_agent(
         return TerminalCommandFailure("FAILED: the registry could not be read; nothing was despawned")
     notes: tuple[str, ...] = ()
     try:
-        daemon = rows.find_daemon(home, environ, context, endpoint)
+        daemon = terminal_requests.find_daemon(home, environ, context.host, context.name, endpoint)
         notes = daemon.notes
-        existing_rows = rows.list_terminals(daemon)
+        existing_rows = terminal_requests.list_terminals(daemon)
         try:
             row = _find_target_terminal(existing_rows, target)
         except TerminalRequestFailure:
@@ -47,7 +47,7 @@ def despawn_agent(
             if not row_id:
                 raise
             row = _find_target_terminal(existing_rows, row_id)
-        rows.destroy_terminal(daemon, row.id)
+        terminal_requests.destroy_terminal(daemon, row.id)
     except TerminalRequestFailure as failure:
         result = "whether the terminal has ended is not known" if failure.outcome_unknown else "nothing was despawned"
         return TerminalCommandFailure(f"FAILED: {failure.message}; {result}", notes)

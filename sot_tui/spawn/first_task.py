@@ -5,9 +5,9 @@ from collections.abc import Mapping
 from sot_tui.agents import abilities, catalog, custom_agents
 from sot_tui.base.clock import wait_until
 from sot_tui.base.errors import SotError
-from sot_tui.client import routes
+from sot_tui.client import routes, terminal_requests
 from sot_tui.comm import registry
-from sot_tui.identity import rows, session_identity
+from sot_tui.identity import session_identity
 from sot_tui.identity.session_identity import SessionIdentity
 lazy from sot_tui.comm.home import CommHome
 
@@ -27,18 +27,20 @@ def warn_of_unread_task(home: CommHome, environ: Mapping[str, str], agent: str, 
     return (f"warning: {definition.name} {limit}. It gets the task only if it joins and polls by itself.",)
 
 
-def queue_task_as_prompt(daemon: rows.DaemonRequestSettings, row: str, task: str) -> None:
+def queue_task_as_prompt(daemon: terminal_requests.DaemonRequestSettings, row: str, task: str) -> None:
     """Queue the task as the user's first prompt; raises SotError. Repeating this does not queue it twice."""
     prompt_id = f"first-task-{row}"[-64:]
     try:
-        rows.run_engine_command(daemon, "send_prompt", to=f"row:{row}", text=task, id=prompt_id, first_task=True)
-    except rows.TerminalRequestFailure as failure:
+        terminal_requests.run_engine_command(
+            daemon, "send_prompt", to=f"row:{row}", text=task, id=prompt_id, first_task=True
+        )
+    except terminal_requests.TerminalRequestFailure as failure:
         caveat = " (it may be queued all the same)" if failure.outcome_unknown else ""
         raise SotError(failure.message + caveat) from failure
 
 
 def send_task_as_mail(
-    daemon: rows.DaemonRequestSettings,
+    daemon: terminal_requests.DaemonRequestSettings,
     context: SessionIdentity,
     handle: str,
     task: str,

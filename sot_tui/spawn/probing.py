@@ -10,9 +10,9 @@ from contextlib import suppress
 from typing import Any
 
 from sot_tui.base.clock import read_env_seconds
+from sot_tui.client import terminal_requests
+from sot_tui.client.terminal_requests import DaemonRequestSettings, TerminalRequestFailure
 from sot_tui.comm import names
-from sot_tui.identity import rows
-from sot_tui.identity.rows import DaemonRequestSettings, TerminalRequestFailure
 from sot_tui.spawn import spawning
 from sot_tui.spawn.spawning import TerminalCommandFailure, TerminalCommandSuccess
 lazy from sot_tui.comm.home import CommHome
@@ -38,13 +38,13 @@ def run_in_probe_shell(
         return TerminalCommandFailure(f"comm-probe.sh: {names.format_invalid_handle_error(handle)}")
     notes: tuple[str, ...] = ()
     try:
-        daemon = rows.find_daemon(home, environ, context, endpoint)
+        daemon = terminal_requests.find_daemon(home, environ, context.host, context.name, endpoint)
         notes = daemon.notes
         row = _find_or_create_probe_terminal(home, daemon, handle)
-        rows.wait_until_terminal_ready(daemon, row, timeout)
+        terminal_requests.wait_until_terminal_ready(daemon, row, timeout)
         message = f"Probe terminal {row} (@{handle}) at {get_probe_shell_working_folder(home, handle)}."
         if line:
-            enter_status = rows.type_line_into_terminal(daemon, row, line, ORIGIN)
+            enter_status = terminal_requests.type_line_into_terminal(daemon, row, line, ORIGIN)
             message += f" Typed; Enter: {enter_status or 'unknown'}."
     except TerminalRequestFailure as failure:
         consequence = "what came of it is not known" if failure.outcome_unknown else "nothing was typed"
@@ -59,7 +59,7 @@ def get_probe_shell_working_folder(home: CommHome, handle: str) -> str:
 
 def _find_or_create_probe_terminal(home: CommHome, daemon: DaemonRequestSettings, handle: str) -> str:
     """Return the id of the terminal that runs a scratch shell, creating it if needed."""
-    existing_rows = rows.list_terminals(daemon)
+    existing_rows = terminal_requests.list_terminals(daemon)
     folder = get_probe_shell_working_folder(home, handle)
     real = os.path.realpath(folder)
     row_id = next((row.id for row in existing_rows if os.path.realpath(row.root) == real), "")
@@ -80,4 +80,4 @@ def _find_or_create_probe_terminal(home: CommHome, daemon: DaemonRequestSettings
         "task": "",
         "boot": True,
     }
-    return rows.create_terminal(daemon, request)[0]
+    return terminal_requests.create_terminal(daemon, request)[0]

@@ -17,13 +17,13 @@ from sot_tui.base.clock import format_timestamp, read_env_seconds
 from sot_tui.base.errors import SotError
 from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
-from sot_tui.client import links, topology
+from sot_tui.client import links, terminal_requests, topology
+from sot_tui.client.terminal_requests import DaemonRequestSettings, TerminalRequestFailure
 from sot_tui.comm import names, registry
 from sot_tui.comm.registry import Registry
 from sot_tui.comm.registry_lock import RegistryLockTimeout
-from sot_tui.identity import handle_spelling, rows, self_files, session_identity, user_check
+from sot_tui.identity import handle_spelling, self_files, session_identity, user_check
 from sot_tui.identity.handle_owners import AddressOwnerLookup
-from sot_tui.identity.rows import DaemonRequestSettings, TerminalRequestFailure
 from sot_tui.identity.session_identity import Project, SessionIdentity
 from sot_tui.spawn import first_task, start_defaults
 lazy from sot_tui.comm.home import CommHome
@@ -94,7 +94,7 @@ def spawn_agent(
         snapshot = registry.read_registry(home)
         if isinstance(snapshot, registry.RegistryReadFailed):
             return TerminalCommandFailure("FAILED: the registry could not be read; nothing was spawned")
-        daemon = rows.find_daemon(home, environ, context, request.endpoint)
+        daemon = terminal_requests.find_daemon(home, environ, context.host, context.name, request.endpoint)
         non_user_reason = user_check.explain_why_caller_is_not_user(home, environ, home.procs.pid())
         request, daemon = _resolve_agent_arguments(daemon, environ, project, request, from_user=not non_user_reason)
         ended = addresses_of_ended_agents(home, environ, snapshot, project)
@@ -131,7 +131,7 @@ def _create_terminal(
         plan = make_plan()
         attempts_left -= 1
         try:
-            row_id, warnings = rows.create_terminal(daemon, _build_create_terminal_request(plan, request))
+            row_id, warnings = terminal_requests.create_terminal(daemon, _build_create_terminal_request(plan, request))
         except TerminalRequestFailure as failure:
             can_try_another_handle = failure.is_handle_taken and attempts_left > 0
             if not can_try_another_handle:
@@ -164,7 +164,7 @@ def _deliver_task_when_agent_is_ready(
     message = f"Spawned @{plan.handle} (terminal {row_id}, '{plan.label}') at {plan.folder or plan.project.root}."
     is_ready = True
     try:
-        rows.wait_until_terminal_ready(daemon, row_id, timeout)
+        terminal_requests.wait_until_terminal_ready(daemon, row_id, timeout)
     except TerminalRequestFailure as failure:
         is_ready = False
         cleanup_hint = f"it is not removed: comm-despawn.sh @{plan.handle} does that"
@@ -216,7 +216,7 @@ def _resolve_agent_arguments(
     reason = arguments.find_agent_start_argument_error(agent, request.arguments or (), from_user=from_user)
     if reason:
         raise TerminalRequestFailure(reason)
-    if request.arguments and not rows.supports_agent_arguments(daemon):
+    if request.arguments and not terminal_requests.supports_agent_arguments(daemon):
         raise TerminalRequestFailure("the running daemon is too old to pass arguments to an agent; restart it")
     return request, daemon
 
@@ -247,7 +247,7 @@ def explain_why_cannot_start_or_stop(script: str, context: SessionIdentity) -> s
 
     A process in an agent's terminal needs a messaging address to do so. One in a plain shell does not.
     """
-    is_in_agent_terminal = bool(context.row) and not context.row.endswith(rows.SIDE_SHELL_SUFFIX)
+    is_in_agent_terminal = bool(context.row) and not context.row.endswith(terminal_requests.SIDE_SHELL_SUFFIX)
     if context.refusal or is_in_agent_terminal:
         return explain_missing_identity(script, context)
     return ""
@@ -316,7 +316,7 @@ def _locate_project(
     daemon = None
     # A mistake in the request is reported before a missing daemon. `spawn_agent` looks for the daemon again later.
     with suppress(TerminalRequestFailure):
-        daemon = rows.find_daemon(home, environ, context, request.endpoint)
+        daemon = terminal_requests.find_daemon(home, environ, context.host, context.name, request.endpoint)
     if daemon and daemon.endpoint.startswith("ssh:"):
         located = _locate_remote_project(daemon, environ, context, request.folder)
     elif os.path.isdir(os.path.realpath(request.folder)):
@@ -335,10 +335,10 @@ def _locate_remote_project(
     """Ask the daemon on another machine to validate a folder and find its project. The local disk is not consulted."""
     # Only the other machine knows its own home folder.
     folder = typed if typed.startswith("~") else os.path.abspath(typed)
-    described = rows.query_project_for_folder(daemon, folder)
+    described = terminal_requests.query_project_for_folder(daemon, folder)
     if described is None:
         # The daemon cannot be asked, so take the folder for a project's root. It is validated when the row is created.
-        described = rows.RemoteProject(folder, os.path.basename(folder), "", daemon.home.path)
+        described = terminal_requests.RemoteProject(folder, os.path.basename(folder), "", daemon.home.path)
     machines = topology.read_topology(environ, daemon.home.disk)
     is_linked = links.find_hub_link_endpoint(machines, context.host.lower()) is not None
     # Two machines can use the same path for different folders. So the registry counts as shared only if this machine
@@ -359,12 +359,12 @@ def _choose_address_and_label(
 ) -> SpawnPlan:
     """Choose a new agent terminal's address and label, or fail if they clash with other terminals or the registry."""
     project = owners.project
-    host = rows.query_daemon_host_name(daemon)
-    existing_rows = rows.list_terminals(daemon)
+    host = terminal_requests.query_daemon_host_name(daemon)
+    existing_rows = terminal_requests.list_terminals(daemon)
     # Any running terminal of the project refuses the spawn. If all have ended, the daemon replaces the first.
     in_folder = (row for row in existing_rows if project.folder in {row.root, os.path.realpath(row.root)})
-    existing = min(in_folder, key=lambda row: (row.phase in rows.ENDED_PHASES, row.label), default=None)
-    if existing and existing.phase not in rows.ENDED_PHASES:
+    existing = min(in_folder, key=lambda row: (row.phase in terminal_requests.ENDED_PHASES, row.label), default=None)
+    if existing and existing.phase not in terminal_requests.ENDED_PHASES:
         occupied = explain_occupied_folder(project.root, existing.label, existing.id, existing.handle)
         raise _SpawnRefused(f"sot-tui spawn: {occupied}")
     if existing:

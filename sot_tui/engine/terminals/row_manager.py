@@ -13,6 +13,7 @@ from sot_tui.agents import catalog, custom_agents
 from sot_tui.agents.definition import AgentDefinition
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError, SotError, describe_error
+from sot_tui.client.terminal_requests import SIDE_SHELL_HAS_NO_HANDLE
 from sot_tui.comm import names, registry
 from sot_tui.engine.mail import earlier_mail
 from sot_tui.engine.terminals import row_handles, start_checks
@@ -32,7 +33,6 @@ from sot_tui.engine.terminals.row_screens import RowScreens
 from sot_tui.engine.terminals.row_table import ManagedTerminal, RowTable
 from sot_tui.engine.terminals.store import TerminalRecordStore, resolve_duplicate_addresses
 from sot_tui.history import removed_agents
-from sot_tui.identity.rows import SIDE_SHELL_HAS_NO_HANDLE
 lazy from sot_tui.comm.home import CommHome
 lazy from sot_tui.engine.executors import ThreadRunner
 lazy from sot_tui.engine.terminals.environment import agent_environment

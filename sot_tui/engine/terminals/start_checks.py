@@ -10,12 +10,12 @@ from collections.abc import Iterable, Mapping, Sequence
 from sot_tui.agents import arguments, catalog
 from sot_tui.agents.installed import AgentUnavailable
 from sot_tui.base import paths
+from sot_tui.client.terminal_requests import SIDE_SHELL_SUFFIX
 from sot_tui.comm import names
 from sot_tui.engine.outcomes.missing_folders import explain_missing_folder
 from sot_tui.engine.terminals import launch, sharing, store
 from sot_tui.engine.terminals.environment import agent_accounts, agent_environment
 from sot_tui.engine.terminals.row import NewTerminalSpec, Row, TerminalPhase, TerminalRequestRefused
-from sot_tui.identity.rows import SIDE_SHELL_SUFFIX
 from sot_tui.spawn import spawning
 lazy from sot_tui.comm.home import CommHome
 lazy from sot_tui.engine.terminals.environment.agent_shell import AgentShell

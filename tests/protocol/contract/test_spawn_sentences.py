@@ -13,7 +13,7 @@ import pytest
 
 from sot_tui.base.errors import UsageError
 from sot_tui.cli import dispatch
-from sot_tui.identity import rows as terminal_requests
+from sot_tui.client import terminal_requests
 from sot_tui.spawn import despawning, probing, spawning
 from sot_tui.spawn.spawning import SpawnRequest, TerminalCommandFailure, TerminalCommandSuccess
 from tests.support.fake_session import NOW, FakeSession

@@ -18,13 +18,13 @@ from sot_tui.cli.shared.caller import identify_caller
 from sot_tui.cli.shared.command_output import CommandOutputForwarder, print_missing_settings
 from sot_tui.cli.shared.console import print_result, print_stderr, report_failure, report_usage_error
 from sot_tui.cli.shared.engine_start import start_service_for_person
-from sot_tui.client import endpoints
+from sot_tui.client import endpoints, terminal_requests
 from sot_tui.comm import names, registry
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.fleet.reading.current import update_engine
 from sot_tui.git import new_worktree, project as projects, worktrees
 from sot_tui.git.working_copy import setup_command
-from sot_tui.identity import rows, session_identity, user_check
+from sot_tui.identity import session_identity, user_check
 from sot_tui.identity.handle_owners import AddressOwnerLookup
 from sot_tui.identity.session_identity import SessionIdentity
 from sot_tui.spawn import spawning
@@ -90,7 +90,7 @@ def main(argv: list[str]) -> int:
     print_missing_settings(_PREFIX, path)
     request = spawning.SpawnRequest(path, agent=agent, task=task, arguments=agent_args)
     # A plain shell that gives no task or arguments gets only the worktree.
-    may_start = caller.name or caller.row.endswith(rows.SIDE_SHELL_SUFFIX) or task.strip() or agent_args
+    may_start = caller.name or caller.row.endswith(terminal_requests.SIDE_SHELL_SUFFIX) or task.strip() or agent_args
     if not args.has_option(_NO_ROW) and may_start and endpoints.find_local_daemon(home, os.environ).endpoint:
         return _spawn_agent_in_worktree(home, caller, request, operands[0])
     reason = _run_setup_command(path)
@@ -105,7 +105,7 @@ def main(argv: list[str]) -> int:
     print_result(f"  its session is @{handle}: start an agent there, and it joins by itself")
     if task.strip() or agent_args:
         print_stderr(
-            f"{_PREFIX} no agent was started: {'--no-row was given' if args.has_option(_NO_ROW) else rows.NO_DAEMON}"
+            f"{_PREFIX} no agent was started: {'--no-row was given' if args.has_option(_NO_ROW) else terminal_requests.NO_DAEMON}"
         )
         print_undelivered_task(task)
         if not args.has_option(_NO_ROW):

@@ -4,9 +4,9 @@ import pytest
 
 from sot_tui.base import processes
 from sot_tui.base.program import NO_PROGRAMS_VARIABLE
-from sot_tui.client import hook_to_engine, local_engine, rpc
+from sot_tui.client import hook_to_engine, local_engine, rpc, terminal_requests
 from sot_tui.engine.daemon import hosting
-from sot_tui.identity import rows, user_check
+from sot_tui.identity import user_check
 from sot_tui.spawn import spawning, start_defaults
 from tests.protocol.unit.caller.mailing_session import session
 
@@ -28,7 +28,9 @@ class Daemon(dict):
             }
         )
         self.requests = {}
-        self.settings = rows.DaemonRequestSettings(session.home, "unix:/nonexistent", rpc.ClientIdentity("", "", ""), 1)
+        self.settings = terminal_requests.DaemonRequestSettings(
+            session.home, "unix:/nonexistent", rpc.ClientIdentity("", "", ""), 1
+        )
 
     def send_request(self, _clock, _endpoint, _caller, op, payload, _timeout):
         self.requests[op] = payload
@@ -72,13 +74,13 @@ def test_spawn_starts_nothing_if_another_terminal_has_the_address(session, daemo
 
 
 def test_reply_that_does_not_confirm_the_request_is_not_a_success(daemon):
-    with pytest.raises(rows.TerminalRequestFailure, match="neither ok"):
-        rows.type_line_into_terminal(daemon.settings, "new", "make", "test")
+    with pytest.raises(terminal_requests.TerminalRequestFailure, match="neither ok"):
+        terminal_requests.type_line_into_terminal(daemon.settings, "new", "make", "test")
     daemon["tui.do"] = {"outcome": {"good": False, "sentence": "it has ended"}}
-    with pytest.raises(rows.TerminalRequestFailure, match="it has ended"):
-        rows.run_engine_command(daemon.settings, "send_prompt")
+    with pytest.raises(terminal_requests.TerminalRequestFailure, match="it has ended"):
+        terminal_requests.run_engine_command(daemon.settings, "send_prompt")
     daemon["tui.project"] = {"root": "relative", "repo": "api"}
-    assert rows.query_project_for_folder(daemon.settings, "~") is None
+    assert terminal_requests.query_project_for_folder(daemon.settings, "~") is None
 
 
 def test_request_from_a_command_that_left_the_sandbox_starts_no_ssh(session, monkeypatch):
@@ -88,8 +90,8 @@ def test_request_from_a_command_that_left_the_sandbox_starts_no_ssh(session, mon
 
 
 def test_outcome_of_a_removal_is_unknown_if_the_reply_names_no_terminal(daemon):
-    with pytest.raises(rows.TerminalRequestFailure) as failure:
-        rows.destroy_terminal(daemon.settings, "new")
+    with pytest.raises(terminal_requests.TerminalRequestFailure) as failure:
+        terminal_requests.destroy_terminal(daemon.settings, "new")
     assert failure.value.outcome_unknown
 
 

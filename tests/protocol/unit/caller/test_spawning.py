@@ -8,9 +8,9 @@ import pytest
 
 from sot_tui.agents import catalog
 from sot_tui.base import paths
-from sot_tui.client import rpc
+from sot_tui.client import rpc, terminal_requests
 from sot_tui.comm import registry
-from sot_tui.identity import rows, self_files, user_check
+from sot_tui.identity import self_files, user_check
 from sot_tui.identity.handle_owners import AddressOwnerLookup
 from sot_tui.spawn import first_task, spawning, start_defaults
 from tests.protocol.unit.caller.mailing_session import session
@@ -34,7 +34,9 @@ class Daemon:
             "workspace.create": {"workspace_id": "new"},
         }
         self.requests = []
-        self.settings = rows.DaemonRequestSettings(home, f"unix:{home.path}/sock", rpc.ClientIdentity("", "", ""), 1)
+        self.settings = terminal_requests.DaemonRequestSettings(
+            home, f"unix:{home.path}/sock", rpc.ClientIdentity("", "", ""), 1
+        )
 
     def send_request(self, _clock, _endpoint, _caller, op, payload, _timeout):
         self.requests.append((op, payload))

@@ -17,7 +17,6 @@ from sot_tui.base.text import sanitize_line
 from sot_tui.client import endpoints, rpc
 from sot_tui.client.rpc import ClientIdentity, DaemonResponse
 lazy from sot_tui.comm.home import CommHome
-lazy from sot_tui.identity.session_identity import SessionIdentity
 
 READY = "ready"
 """The only phase in which a row accepts input."""
@@ -73,13 +72,13 @@ class TerminalRequestFailure(SotError):
 
 
 def find_daemon(
-    home: CommHome, environ: Mapping[str, str], context: SessionIdentity, explicit: str = ""
+    home: CommHome, environ: Mapping[str, str], host: str, name: str, explicit: str = ""
 ) -> DaemonRequestSettings:
-    """Locate this machine's daemon, or the one at an explicit endpoint."""
+    """Locate this machine's daemon, or the one at an explicit endpoint. `host` and `name` are the caller's."""
     lookup = endpoints.find_local_daemon(home, environ, explicit)
     if not lookup.endpoint:
         raise TerminalRequestFailure("; ".join((*lookup.warnings, NO_DAEMON)))
-    asker = rpc.build_client_identity(environ, context.host, context.name, home.path)
+    asker = rpc.build_client_identity(environ, host, name, home.path)
     return DaemonRequestSettings(home, lookup.endpoint, asker, rpc.read_response_timeout(environ), lookup.warnings)
 
 
