@@ -19,8 +19,8 @@ from sot_tui.base.config import KEYS, SettingSpec, SettingType
 from sot_tui.base.disk import Disk
 from sot_tui.base.json_values import list_json_fields
 from sot_tui.cli import dispatch
+from sot_tui.client.command import AccessLevel
 from sot_tui.engine.client import COMMANDS
-from sot_tui.engine.command_types.command import AccessLevel
 from sot_tui.keys.settings import get_section_name_for_key_context
 from sot_tui.screens import actions
 

@@ -2,35 +2,35 @@
 
 Only immutable values cross this interface, so the UI also works with an engine in another process. A change
 notification carries no data: a listener reads `fleet`. An expected failure, such as a refused send or a busy inbox, is
-a result and not an exception. Everything in `engine/command_types/` is exported from here.
+a result and not an exception. Everything in `command_types/` is exported from here.
 """
 
 from collections.abc import Callable, Collection
 from typing import Protocol
 
 from sot_tui.base.records import Record
-from sot_tui.engine.command_types.answers import *  # noqa: F403
-from sot_tui.engine.command_types.checks import *  # noqa: F403
-from sot_tui.engine.command_types.command import *  # noqa: F403
-from sot_tui.engine.command_types.command import (
+from sot_tui.client.command import *  # noqa: F403
+from sot_tui.client.command import (
     IN_PROCESS as IN_PROCESS,
     Command as Command,
     CommandOrigin as CommandOrigin,
 )
-from sot_tui.engine.command_types.events import *  # noqa: F403
-from sot_tui.engine.command_types.history import *  # noqa: F403
-from sot_tui.engine.command_types.lifecycle import *  # noqa: F403
-from sot_tui.engine.command_types.limits import *  # noqa: F403
-from sot_tui.engine.command_types.locks import *  # noqa: F403
-from sot_tui.engine.command_types.machine_setup import *  # noqa: F403
-from sot_tui.engine.command_types.mail import *  # noqa: F403
-from sot_tui.engine.command_types.merges import *  # noqa: F403
-from sot_tui.engine.command_types.planned import *  # noqa: F403
-from sot_tui.engine.command_types.prompts import *  # noqa: F403
-from sot_tui.engine.command_types.pulls import *  # noqa: F403
-from sot_tui.engine.command_types.reviews import *  # noqa: F403
-from sot_tui.engine.command_types.servers import *  # noqa: F403
-from sot_tui.engine.command_types.terminals import *  # noqa: F403
+from sot_tui.command_types.answers import *  # noqa: F403
+from sot_tui.command_types.checks import *  # noqa: F403
+from sot_tui.command_types.events import *  # noqa: F403
+from sot_tui.command_types.history import *  # noqa: F403
+from sot_tui.command_types.lifecycle import *  # noqa: F403
+from sot_tui.command_types.limits import *  # noqa: F403
+from sot_tui.command_types.locks import *  # noqa: F403
+from sot_tui.command_types.machine_setup import *  # noqa: F403
+from sot_tui.command_types.mail import *  # noqa: F403
+from sot_tui.command_types.merges import *  # noqa: F403
+from sot_tui.command_types.planned import *  # noqa: F403
+from sot_tui.command_types.prompts import *  # noqa: F403
+from sot_tui.command_types.pulls import *  # noqa: F403
+from sot_tui.command_types.reviews import *  # noqa: F403
+from sot_tui.command_types.servers import *  # noqa: F403
+from sot_tui.command_types.terminals import *  # noqa: F403
 from sot_tui.engine.terminals.terminal_values import (
     KeyPress as KeyPress,
     MouseInput as MouseInput,

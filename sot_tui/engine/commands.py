@@ -1,6 +1,6 @@
 """Runs commands: checks access, calls the registered handler, and logs the result.
 
-Commands are declared in `engine/command_types/`. Each handler is defined in the package of its feature, such as
+Commands are declared in `command_types/`. Each handler is defined in the package of its feature, such as
 `engine/prompts/`, and uses `@command_handler`. `engine/service.py` imports those modules.
 """
 

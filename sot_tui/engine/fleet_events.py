@@ -19,7 +19,7 @@ from sot_tui.fleet.values.registry_lock import (
     RegistryLockState,
     update_lock_state_from_inspection,
 )
-lazy from sot_tui.engine.command_types.events import EventTopic
+lazy from sot_tui.command_types.events import EventTopic
 lazy from sot_tui.fleet.values.fleet import Fleet
 
 

@@ -4,12 +4,12 @@ from collections.abc import Iterable, Sequence
 
 from sot_tui.base.plurals import pluralize
 from sot_tui.base.text import sanitize_line
+from sot_tui.command_types.arrival_values import Arrival
 from sot_tui.git import runner
 from sot_tui.git.diff import reveal_hidden_characters
 from sot_tui.git.merges.wording import describe_updated_folder
 from sot_tui.git.untrusted import patches, runnable_changes
 from sot_tui.git.worktrees import join_names_with_limit
-from sot_tui.servers.arrival_values import Arrival
 lazy from sot_tui.git.merges import target as targets
 lazy from sot_tui.git.merges.pending.offers import Offer
 lazy from sot_tui.git.reviews.values import FileDiff

@@ -15,11 +15,11 @@ from sot_tui.base.text import sanitize_line
 from sot_tui.client.machines import git_access, stored
 from sot_tui.client.machines.daemon_connection import RemoteDaemonConnection
 from sot_tui.client.machines.status import MachineUnreachable
+from sot_tui.command_types.copy_values import INCOMING_REFS, Survey, SurveyQuestion
 from sot_tui.git import runner
 from sot_tui.git.merges import hooks
 from sot_tui.git.merges.pending.offers import OFFERED_REFS
 from sot_tui.servers import partial_clones, shallow_clones
-from sot_tui.servers.values import INCOMING_REFS, Survey, SurveyQuestion
 lazy from sot_tui.comm.home import CommHome
 
 _COMMIT = re.compile(r"[0-9a-f]{40}|[0-9a-f]{64}")

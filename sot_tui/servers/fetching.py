@@ -10,12 +10,12 @@ from functools import cached_property
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.plurals import pluralize
+from sot_tui.command_types.arrival_values import Arrival
+from sot_tui.command_types.copy_values import INCOMING_REFS, Survey, SurveyQuestion
 from sot_tui.git import repos, runner
 from sot_tui.git.merges import fast_forward, locking, plan as plans, records, target as targets
 from sot_tui.git.untrusted.values import Remedy
 from sot_tui.servers import arrival, gone_branches, moving, outcomes, plan_warnings, sending
-from sot_tui.servers.arrival_values import Arrival
-from sot_tui.servers.values import INCOMING_REFS, Survey, SurveyQuestion
 from sot_tui.servers.vetting import ArrivedWork
 lazy from sot_tui.git.merges.context import MergeContext
 lazy from sot_tui.git.merges.pending.offers import Offer

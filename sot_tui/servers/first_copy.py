@@ -6,12 +6,12 @@ from contextlib import suppress
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
 from sot_tui.comm import names
+from sot_tui.command_types.copy_values import CopyLocation, Survey, SurveyQuestion
 from sot_tui.git import runner
 from sot_tui.servers import links, lost_copies, partial_clones, secrets, sending, shallow_clones
 from sot_tui.servers.links import Link
 from sot_tui.servers.sending import ProjectBranch
 from sot_tui.servers.surveying import read_object_format
-from sot_tui.servers.values import CopyLocation, Survey, SurveyQuestion
 lazy from sot_tui.comm.home import CommHome
 lazy from sot_tui.servers.connection import Server
 

@@ -14,7 +14,7 @@ from sot_tui.base.records import Record
 from sot_tui.client.machines import stored
 from sot_tui.client.machines.stored import RemoteMachine
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.servers.values import Secrets
+from sot_tui.command_types.copy_values import Secrets
 
 
 class Link(Record):

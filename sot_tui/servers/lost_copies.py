@@ -13,8 +13,8 @@ from sot_tui.git import repos, runner
 from sot_tui.servers import links, outcomes
 from sot_tui.servers.links import Link
 from sot_tui.spawn import start_defaults
+lazy from sot_tui.command_types.copy_values import Survey
 lazy from sot_tui.servers.connection import Server
-lazy from sot_tui.servers.values import Survey
 
 
 class ProjectMovedError(RefusedError):

@@ -1,11 +1,11 @@
 """At home: moves a branch to the work that has arrived from a server. Raises SotError or OSError."""
 
+from sot_tui.command_types.copy_values import INCOMING_REFS
 from sot_tui.git import repos, runner
 from sot_tui.git.merges import fast_forward, hooks, inspection, plan as plans, records, target as targets
 from sot_tui.git.untrusted import lfs
 from sot_tui.git.untrusted.values import Remedy
 from sot_tui.git.worktrees import join_names_with_limit
-from sot_tui.servers.values import INCOMING_REFS
 lazy from sot_tui.git.merges.context import MergeContext
 lazy from sot_tui.git.merges.pending.offers import Offer
 

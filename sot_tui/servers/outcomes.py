@@ -15,7 +15,7 @@ from sot_tui.git import repos
 from sot_tui.git.outcomes.task_records import Outcome, TaskRecord, edit_task_records, read_task_records
 from sot_tui.servers import links
 from sot_tui.servers.links import Link
-lazy from sot_tui.servers.values import ServerTask
+lazy from sot_tui.command_types.copy_values import ServerTask
 
 
 def _build_record(link: Link, task: ServerTask) -> TaskRecord:

@@ -9,7 +9,7 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.base.text import sanitize_line
 from sot_tui.git import project as projects, runner
 from sot_tui.servers import shallow_clones
-lazy from sot_tui.servers.values import Survey
+lazy from sot_tui.command_types.copy_values import Survey
 
 _FETCH_OBJECTS = (
     "-c", "fetch.negotiationAlgorithm=noop", "fetch", "--quiet", "--no-tags", "--no-write-fetch-head",

@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 
 from sot_tui.base.errors import SotError
+from sot_tui.command_types.copy_values import Secrets, Survey, SurveyQuestion
 from sot_tui.fleet.planned.guards import compare_projects
 from sot_tui.fleet.planned.warnings import guards as guard_warnings, servers as warnings
 from sot_tui.git import runner
@@ -16,7 +17,6 @@ from sot_tui.servers import first_copy, guards, lfs, secrets, sending
 from sot_tui.servers.secrets import CopiedFiles
 from sot_tui.servers.sending import ProjectBranch
 from sot_tui.servers.surveying import fingerprint_list
-from sot_tui.servers.values import Secrets, Survey, SurveyQuestion
 lazy from sot_tui.fleet.planned.warnings.values import PlanWarning
 lazy from sot_tui.servers.connection import Server
 lazy from sot_tui.servers.links import Link

@@ -10,6 +10,7 @@ from contextlib import suppress
 
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.plurals import pluralize
+from sot_tui.command_types.copy_values import INCOMING_REFS, BranchUpdate, name_branch_for_own_work
 from sot_tui.git import checkout, copies, repos, runner
 from sot_tui.git.decisions import guard
 from sot_tui.git.merges import (
@@ -29,7 +30,6 @@ from sot_tui.git.remove_worktree import RemovalConsent
 from sot_tui.servers import lfs, settings
 from sot_tui.servers.creating import require_copy
 from sot_tui.servers.surveying import count_own_commits
-from sot_tui.servers.values import INCOMING_REFS, BranchUpdate, name_branch_for_own_work
 lazy from sot_tui.git.merges.context import MergeContext
 
 

@@ -9,11 +9,11 @@ from collections.abc import Mapping
 
 from sot_tui.base import paths
 from sot_tui.base.errors import SotError, describe_error
+from sot_tui.command_types.copy_values import Secrets
 from sot_tui.git import repos, runner, side_folders
 from sot_tui.git.working_copy import disposable
 from sot_tui.servers.creating import require_copy
 from sot_tui.servers.surveying import digest_file
-from sot_tui.servers.values import Secrets
 
 
 def remove_secrets(environ: Mapping[str, str], folder: str) -> tuple[Secrets, tuple[str, ...]]:

@@ -12,12 +12,12 @@ from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.json_values import JsonDecodingError, decode_value
 from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
+from sot_tui.command_types.copy_values import MAX_SECRET_BYTES, Secrets, Survey, SurveyQuestion
 from sot_tui.git import ignored_files, runner
 from sot_tui.notify import settings as push_settings
 from sot_tui.servers import links, lost_copies
 from sot_tui.servers.links import Link
 from sot_tui.servers.surveying import digest_file
-from sot_tui.servers.values import MAX_SECRET_BYTES, Secrets, Survey, SurveyQuestion
 lazy from sot_tui.comm.home import CommHome
 lazy from sot_tui.servers.connection import Server
 

@@ -5,11 +5,11 @@ import os
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.plurals import pluralize
 from sot_tui.base.records import Record
+from sot_tui.command_types.copy_values import BranchUpdate, Survey, SurveyQuestion, name_branch_for_own_work
 from sot_tui.git import repos, runner
 from sot_tui.git.merges import plan as plans, undo
 from sot_tui.servers import gone_branches, links, lost_copies, outcomes, settings
 from sot_tui.servers.links import Link
-from sot_tui.servers.values import BranchUpdate, Survey, SurveyQuestion, name_branch_for_own_work
 lazy from sot_tui.servers.connection import Server
 
 _MAX_UNDONE = 50

@@ -9,6 +9,7 @@ from sot_tui.agents.definition import expand_home
 from sot_tui.agents.prompts.prompt_file import read_prompt_file
 from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.base.text import short_hash
+from sot_tui.command_types.copy_values import ServerTask, Survey, SurveyQuestion
 from sot_tui.fleet.planned.task_file import TASK_FILE
 from sot_tui.fleet.planned.values import MAX_TASKS
 from sot_tui.git import copies, repos, runner
@@ -21,7 +22,6 @@ from sot_tui.git.outcomes.task_records import Outcome, TaskRecords
 from sot_tui.notify import settings as push_settings
 from sot_tui.servers import guards
 from sot_tui.servers.shallow_clones import list_shallow_commits
-from sot_tui.servers.values import ServerTask, Survey, SurveyQuestion
 lazy from sot_tui.agents.occupant import AgentOrShellInFolder
 lazy from sot_tui.comm.home import CommHome
 

@@ -4,11 +4,11 @@ import os
 
 from sot_tui.base.errors import SotError, describe_error
 from sot_tui.client.machines import stored
+from sot_tui.command_types.copy_values import SurveyQuestion
 from sot_tui.git.merges import undo
 from sot_tui.git.merges.context import MergeContext, MergeFailureReason, MergeResult
 from sot_tui.servers import links, outcomes, sending
 from sot_tui.servers.connection import Server
-from sot_tui.servers.values import SurveyQuestion
 
 
 def undo_landing(context: MergeContext, plan: undo.UndoPlan) -> MergeResult:

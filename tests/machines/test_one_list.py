@@ -8,10 +8,10 @@ import pytest
 
 from sot_tui.client.machines import stored
 from sot_tui.comm.home import get_current_comm_home
+from sot_tui.command_types.copy_values import Secrets
 from sot_tui.screens.machines.connections import MachineConnections
 from sot_tui.screens.terminal_tab import build_terminal_tab_title_and_status
 from sot_tui.servers import links
-from sot_tui.servers.values import Secrets
 from tests.support.screens.real_engine import joined_dashboard, put_entries
 
 pytestmark = pytest.mark.e2e

@@ -8,6 +8,7 @@ import pytest
 from textual.content import Content
 
 from sot_tui.base.errors import SotError
+from sot_tui.command_types.pulls import NO_GITHUB_REMOTE
 from sot_tui.engine.client import (
     CancelPullRequestJob,
     CommandOutcome,
@@ -23,7 +24,6 @@ from sot_tui.engine.client import (
     SendPromptResult,
     WaitForPullRequestJob,
 )
-from sot_tui.engine.command_types.pulls import NO_GITHUB_REMOTE
 from sot_tui.screens.pulls import jobs
 from sot_tui.screens.pulls.dialog import PullRequestDialog
 from sot_tui.screens.pulls.feedback_dialog import PullRequestFeedbackDialog

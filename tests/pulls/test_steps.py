@@ -11,8 +11,8 @@ from sot_tui.base import options as command_line
 from sot_tui.base.errors import RefusedError
 from sot_tui.cli.commands.worktree import merge, pull_request
 from sot_tui.cli.commands.worktree.confirming import Confirmation
+from sot_tui.command_types.pulls import MAX_PLAN_LINES
 from sot_tui.engine.client import RunPlannedPullRequestStep
-from sot_tui.engine.command_types.pulls import MAX_PLAN_LINES
 from sot_tui.engine.pulls import worker
 from sot_tui.engine.pulls.worker_jobs import PlanStep, RunStep
 from sot_tui.git import remove_worktree, worktrees

@@ -6,11 +6,11 @@ import subprocess
 import pytest
 
 from sot_tui.comm.home import get_current_comm_home
+from sot_tui.command_types.copy_values import SurveyQuestion
 from sot_tui.git.copies import ProjectCopy
 from sot_tui.git.merges.context import MergeContext
 from sot_tui.servers import creating, first_copy, links, receiving, sending, surveying
 from sot_tui.servers.connection import Server
-from sot_tui.servers.values import SurveyQuestion
 from tests.worktrees.e2e.test_worktrees import PERSON
 
 _SAVE = 'save() { mkdir -p "$(dirname "$1")"; echo "${2:-text}" >"$1"; git add "$1"; git commit -qm "Save $1"; }\n'

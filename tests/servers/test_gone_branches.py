@@ -7,13 +7,13 @@ import pytest
 from sot_tui.base.errors import RefusedError
 from sot_tui.client.machines import stored
 from sot_tui.comm.home import get_current_comm_home
+from sot_tui.command_types.copy_values import INCOMING_REFS, ServerTask, Survey, SurveyQuestion
 from sot_tui.git.merges.context import MergeContext
 from sot_tui.git.merges.pending.offers import Offer, OfferedTask
 from sot_tui.git.outcomes.task_records import Outcome
 from sot_tui.servers import gone_branches, links, outcomes, sending
 from sot_tui.servers.fetching import FetchedOffer
 from sot_tui.servers.links import Link
-from sot_tui.servers.values import INCOMING_REFS, ServerTask, Survey, SurveyQuestion
 from sot_tui.spawn import start_defaults
 from tests.planned.night import git
 

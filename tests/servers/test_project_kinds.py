@@ -7,9 +7,9 @@ import pytest
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.client.machines.greetings import MARK_LINE, GreetingFilter
+from sot_tui.command_types.copy_values import INCOMING_REFS
 from sot_tui.git.copies import ProjectCopy
 from sot_tui.servers import creating, lfs
-from sot_tui.servers.values import INCOMING_REFS
 from tests.servers.direct_server import server
 from tests.support import git_3
 

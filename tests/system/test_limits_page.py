@@ -13,11 +13,11 @@ from sot_tui.cli.commands.recordings import screen
 from sot_tui.client import rpc
 from sot_tui.client.machines import stored, untrusted
 from sot_tui.comm import facts, names, poll_pages, questions, registry
+from sot_tui.command_types import mail as mail_commands, prompts as prompt_commands
 from sot_tui.engine import event_log
 from sot_tui.engine.answers import hook_requests, pending as requests
 from sot_tui.engine.checks import jobs as check_jobs
 from sot_tui.engine.client import CONVERSATIONS_LIMIT, FINISHED_TASKS_LIMIT
-from sot_tui.engine.command_types import mail as mail_commands, prompts as prompt_commands
 from sot_tui.engine.control_socket import replay, server
 from sot_tui.engine.control_socket.ops import (
     command_receipts,

@@ -3,11 +3,11 @@
 from sot_tui.agents.report import DONE
 from sot_tui.agents.sessions import seen_turns
 from sot_tui.comm import registry
+from sot_tui.command_types import answers
 from sot_tui.engine.answers import async_questions, away, mail_questions, screen_dialogs
 from sot_tui.engine.answers.pending import PendingRequests
 from sot_tui.engine.answers.review_questions import ReviewQuestions
 from sot_tui.engine.client import CommandOutcome, EventTopic
-from sot_tui.engine.command_types import answers
 from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.mail.mail_service import create_mail_service
 from sot_tui.engine.sessions.session_watch import create_session_watcher

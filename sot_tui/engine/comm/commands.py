@@ -1,9 +1,9 @@
 """Handlers of the commands for locks, stale registry entries and the event log."""
 
 from sot_tui.base import paths
+from sot_tui.command_types import locks
 from sot_tui.engine.client import CommandOutcome, EventLogPage, EventTopic, ReadEventLog, RemoveStaleAddress
 from sot_tui.engine.comm.home_scan import MessageFolderScanner
-from sot_tui.engine.command_types import locks
 from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.fleet_events import RegistryLockInspected
 from sot_tui.engine.mail import operator

@@ -4,9 +4,9 @@ from collections.abc import Callable
 from functools import partial
 
 from sot_tui.comm import notice_claims, scratch
+from sot_tui.command_types import mail
 from sot_tui.engine.answers import mail_questions
 from sot_tui.engine.client import CommandOutcome, EventTopic
-from sot_tui.engine.command_types import mail
 from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.mail import search
 from sot_tui.engine.mail.mail_service import create_mail_service

@@ -19,7 +19,7 @@ from sot_tui.git.pulls.cache import PullRequestCache
 from sot_tui.git.pulls.combined import sending
 from sot_tui.git.remove_worktree import RemovalConsent
 from sot_tui.servers.undoing import undo_landing
-lazy from sot_tui.engine.command_types.merges import UndoMerge
+lazy from sot_tui.command_types.merges import UndoMerge
 lazy from sot_tui.engine.merges.store import MergeJob
 
 MAX_ATTEMPTS = 3

@@ -7,7 +7,7 @@ from itertools import product
 
 from sot_tui.base.errors import SotError
 from sot_tui.base.task_text import make_commit_subject
-from sot_tui.engine.command_types.merges import (
+from sot_tui.command_types.merges import (
     MergeDigest,
     MergePreview,
     MergeUndoPreview,

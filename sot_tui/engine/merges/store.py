@@ -6,7 +6,7 @@ from typing import Any
 
 from sot_tui.base import json_values
 from sot_tui.base.records import Record
-from sot_tui.engine.command_types.merges import ConfirmedMergeRequest
+from sot_tui.command_types.merges import ConfirmedMergeRequest
 from sot_tui.engine.store import refusing_file_errors
 from sot_tui.fleet.lifecycle.merge_file import open_merge_file
 from sot_tui.fleet.merges import MergeQueueEntry

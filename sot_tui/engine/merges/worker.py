@@ -10,7 +10,7 @@ from contextlib import suppress
 from functools import partial
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.engine.command_types.merges import DiscardWorktree, PlanMergeUndo, UndoMerge
+from sot_tui.command_types.merges import DiscardWorktree, PlanMergeUndo, UndoMerge
 from sot_tui.engine.jobs.worker_main import ProgressReporter, WorkerConnection, receive_and_run_one_job
 from sot_tui.engine.merges import execution, previews
 from sot_tui.engine.merges.store import MergeJob

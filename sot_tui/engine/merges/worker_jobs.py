@@ -1,7 +1,7 @@
 """The jobs of the merge worker (`worker.py`). A command is its own job if the worker needs nothing more."""
 
 from sot_tui.base.records import Record
-from sot_tui.engine.command_types.merges import DiscardWorktree, PlanMergeUndo, PreviewMerges, UndoMerge
+from sot_tui.command_types.merges import DiscardWorktree, PlanMergeUndo, PreviewMerges, UndoMerge
 from sot_tui.engine.merges.store import MergeJob
 from sot_tui.git.merges.pending.offers import Offer
 from sot_tui.git.pulls.values import CombinedRequest

@@ -5,7 +5,7 @@ import asyncio
 from sot_tui.agents import catalog
 from sot_tui.agents.sessions.session import BY_SERVER
 from sot_tui.base.errors import RefusedError
-from sot_tui.engine.command_types.command import CommandOutcome
+from sot_tui.client.command import CommandOutcome
 from sot_tui.engine.prompts import escape_key
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
 from sot_tui.engine.prompts.plugin_route import PluginRoute

@@ -11,7 +11,7 @@ from msgspec.structs import astuple
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.text import sanitize_line
-from sot_tui.engine.command_types.pulls import (
+from sot_tui.command_types.pulls import (
     MAX_PLAN_LINES,
     NO_GITHUB_REMOTE,
     PullRequestFeedbackPreview,

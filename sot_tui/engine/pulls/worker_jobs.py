@@ -2,7 +2,7 @@
 
 from sot_tui.agents.sessions.session import Session
 from sot_tui.base.records import Record
-from sot_tui.engine.command_types.pulls import RunPlannedPullRequestStep
+from sot_tui.command_types.pulls import RunPlannedPullRequestStep
 
 
 class PlanStep(Record):

@@ -3,11 +3,11 @@
 from contextlib import suppress
 
 from sot_tui.base.errors import SotError
+from sot_tui.command_types.copy_values import SurveyQuestion
 from sot_tui.engine.jobs.worker_main import WorkerConnection, receive_and_run_one_job
 from sot_tui.engine.servers.worker_jobs import SurveyCopies
 from sot_tui.servers import sending
 from sot_tui.servers.connection import Server
-from sot_tui.servers.values import SurveyQuestion
 
 
 def _survey_copies(engine: WorkerConnection, job: SurveyCopies) -> bool:

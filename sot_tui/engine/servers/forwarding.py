@@ -11,13 +11,13 @@ from sot_tui.agents.prompts.attachments import AttachmentStore
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.json_values import JsonDecodingError, decode_value, encode_command
 from sot_tui.base.plurals import pluralize
+from sot_tui.command_types.copy_values import SurveyQuestion
 from sot_tui.engine.client import PlanTasks, TaskPlan
 from sot_tui.fleet.planned.warnings import servers as server_warnings
 from sot_tui.fleet.planned.warnings.project import BASE_FAILS, BASE_LACKS, FILES, NOT_APPROVED, SETUP
 from sot_tui.servers import first_copy, guards, links, plan_warnings, secrets, sending
 from sot_tui.servers.links import Link
 from sot_tui.servers.sending import ProjectBranch
-from sot_tui.servers.values import SurveyQuestion
 lazy from sot_tui.fleet.planned.warnings.values import PlanWarning
 lazy from sot_tui.servers.connection import Server
 

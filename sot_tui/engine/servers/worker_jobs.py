@@ -1,8 +1,8 @@
 """The jobs of `worker.py` and `copy_check_worker.py`. A command is its own job if the worker needs nothing more."""
 
 from sot_tui.base.records import Record
-from sot_tui.engine.command_types.planned import PlanTasks, TaskPlan
-from sot_tui.engine.command_types.servers import (
+from sot_tui.command_types.planned import PlanTasks, TaskPlan
+from sot_tui.command_types.servers import (
     CompareWithClone,
     FetchOffer,
     LandOffer,

@@ -14,8 +14,8 @@ from sot_tui.agents.installed import AgentUnavailable
 from sot_tui.base import paths, processes
 from sot_tui.base.errors import RefusedError
 from sot_tui.comm import names, registry
+from sot_tui.command_types import terminals as command_types
 from sot_tui.engine.client import CommandOutcome, CreateRow, EventTopic, SetPromptQueuePaused, StartRowResult
-from sot_tui.engine.command_types import terminals as command_types
 from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.machines.caller_environments import CallerEnvironmentResolver
 from sot_tui.engine.prompts.prompt_intake import send_first_task

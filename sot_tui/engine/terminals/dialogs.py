@@ -14,8 +14,8 @@ from weakref import WeakValueDictionary
 
 from sot_tui.agents.channels.effects import NO_NUMBER
 from sot_tui.base.errors import RefusedError
-from sot_tui.engine.command_types.answers import AnswerDialog, TerminalDialogContent
-from sot_tui.engine.command_types.command import CommandOutcome
+from sot_tui.client.command import CommandOutcome
+from sot_tui.command_types.answers import AnswerDialog, TerminalDialogContent
 from sot_tui.engine.terminals.capsule import capsule_protocol
 from sot_tui.engine.terminals.capsule.capsule_client import CapsuleClient, CapsuleUnreachable
 from sot_tui.engine.terminals.row import TerminalPhase

@@ -17,7 +17,7 @@ from sot_tui.base.disk import Disk
 from sot_tui.base.errors import SotError
 from sot_tui.base.paths import split_worktree_path
 from sot_tui.comm import names, registry
-from sot_tui.engine.command_types.terminals import (
+from sot_tui.command_types.terminals import (
     FOLDERS_LIMIT,
     NAME_TAKEN,
     NO_BASE,

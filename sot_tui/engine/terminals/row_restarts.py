@@ -8,7 +8,7 @@ from sot_tui.agents import catalog
 from sot_tui.agents.installed import AgentUnavailable
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.race_points import notify_test_of_race_point
-from sot_tui.engine.command_types.terminals import ResumeCommandLine
+from sot_tui.command_types.terminals import ResumeCommandLine
 from sot_tui.engine.terminals import last_session, launch
 from sot_tui.engine.terminals.row import (
     FINAL_PHASES,

@@ -15,8 +15,8 @@ from sot_tui.screens.reviews.file_list import ChangedFileList
 from sot_tui.screens.reviews.navigation import DiffSearchBar
 from sot_tui.screens.widgets.lines import LineList
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine
+lazy from sot_tui.command_types.arrival_values import Arrival
 lazy from sot_tui.screens.window_state import MachineState
-lazy from sot_tui.servers.arrival_values import Arrival
 
 _ACTIONS = frozenset({"back", "fold", "next_change", "previous_change", "search", "to_diff", "to_files"})
 _SIDEBAR_CELLS = 32

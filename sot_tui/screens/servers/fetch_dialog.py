@@ -23,9 +23,9 @@ from sot_tui.screens.reviews.threads import run_in_daemon_thread
 from sot_tui.screens.servers.arrived_diff import ArrivedDiffView, parse_arrived_diff
 from sot_tui.screens.servers.sending import find_sent_project
 from sot_tui.screens.widgets.status_lines import GAP, KeyHintLine, format_key_hint
+lazy from sot_tui.command_types.arrival_values import Arrival
 lazy from sot_tui.git.merges.pending.offers import Offer
 lazy from sot_tui.screens.window_state import MachineState
-lazy from sot_tui.servers.arrival_values import Arrival
 
 _LABEL_CELLS = 9
 _SCROLLBAR_CELLS = 2

@@ -11,11 +11,11 @@ from textual import on
 from textual.widgets import Input
 
 from sot_tui.base.errors import RefusedError
+from sot_tui.command_types.copy_values import CopyLocation, Secrets
 from sot_tui.engine.client import FindSentProject, LocateCopy, SendBranches, SendProject, SendSecrets
 from sot_tui.screens import show
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.widgets.field import TextField
-from sot_tui.servers.values import CopyLocation, Secrets
 lazy from sot_tui.screens.base_screen import BaseScreen
 lazy from sot_tui.screens.window_state import MachineState
 

@@ -14,12 +14,12 @@ from sot_tui.agents.channels.effects import ALLOW_ONCE
 from sot_tui.agents.channels.request_form import ReplyToAgentRequest
 from sot_tui.agents.report import StatusReport
 from sot_tui.base.errors import RefusedError
+from sot_tui.command_types.answers import KeyboardOnlyDialogs
 from sot_tui.engine.answers import identical, pending, screen_dialogs
 from sot_tui.engine.answers.open_requests import OpenRequests
 from sot_tui.engine.answers.plan_requests import PlanApprovalTracker
 from sot_tui.engine.answers.server_requests import ServerRequestTracker, SubagentDialogCloser
 from sot_tui.engine.client import AllowRequests, AnswerAgentRequest, CommandOutcome
-from sot_tui.engine.command_types.answers import KeyboardOnlyDialogs
 from sot_tui.engine.commands import CommandContext
 from sot_tui.engine.planned.judge import POLL_SECS
 from sot_tui.engine.planned.places import Places

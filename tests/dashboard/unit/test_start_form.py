@@ -5,6 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from sot_tui.command_types import terminals
 from sot_tui.engine.client import (
     REPLY_LOST,
     BranchSuggestions,
@@ -16,7 +17,6 @@ from sot_tui.engine.client import (
     ReadProjectQuestion,
     StartRowResult,
 )
-from sot_tui.engine.command_types import terminals
 from sot_tui.fleet.planned.values import PROMPT_CHARS
 from sot_tui.git.working_copy.values import ProjectQuestion, ProjectRecipe
 from sot_tui.screens.dialogs import project

@@ -10,8 +10,8 @@ import pytest
 from sot_tui.base import paths
 from sot_tui.base.errors import UnreadableError
 from sot_tui.comm.questions import AgentToAgentQuestion
+from sot_tui.command_types.answers import KeyboardOnlyDialogs
 from sot_tui.engine.client import AnswerAgentRequest, CommandOutcome
-from sot_tui.engine.command_types.answers import KeyboardOnlyDialogs
 from sot_tui.engine.notify import phone as phone_service, pushing, services as notifications
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import capture_state_for_snooze

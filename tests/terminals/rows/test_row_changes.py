@@ -12,8 +12,8 @@ from sot_tui.agents.conversations import PastConversation
 from sot_tui.agents.sessions.session import Session
 from sot_tui.base import paths
 from sot_tui.comm import registry
+from sot_tui.command_types.terminals import ListFolders, OpenShell, ResumeRow, StopAgentTerminal
 from sot_tui.engine.client import CreateRow, SetPromptQueuePaused, StartRowResult
-from sot_tui.engine.command_types.terminals import ListFolders, OpenShell, ResumeRow, StopAgentTerminal
 from sot_tui.engine.commands import HANDLERS
 from sot_tui.engine.terminals import commands as row_commands, row_handles
 from sot_tui.engine.terminals.capsule.capsule_client import CapsuleUnreachable

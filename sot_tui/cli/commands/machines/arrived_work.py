@@ -10,7 +10,7 @@ from sot_tui.base.text import sanitize_line
 from sot_tui.cli.shared.console import print_stderr, write_stdout
 from sot_tui.git import diff, summary
 from sot_tui.git.untrusted.values import Remedy
-lazy from sot_tui.servers.arrival_values import Arrival
+lazy from sot_tui.command_types.arrival_values import Arrival
 lazy from sot_tui.servers.links import Link
 
 _SHOW_DIFF = frozenset({"d", "diff"})

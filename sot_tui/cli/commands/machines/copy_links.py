@@ -10,12 +10,12 @@ from sot_tui.base.jsonline import get_str
 from sot_tui.base.text import sanitize_line
 from sot_tui.cli.shared.planned.question import ask
 from sot_tui.comm import names
+from sot_tui.command_types.copy_values import Survey, SurveyQuestion
 from sot_tui.git import repos
 from sot_tui.git.merges import plan as plans
 from sot_tui.identity import session_identity
 from sot_tui.servers import links, lost_copies, outcomes
 from sot_tui.servers.links import Link
-from sot_tui.servers.values import Survey, SurveyQuestion
 lazy from sot_tui.servers.connection import Server
 
 _MAX_TRIED_TASKS = 5

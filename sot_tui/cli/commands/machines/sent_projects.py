@@ -7,9 +7,9 @@ from sot_tui.base.text import sanitize_line
 from sot_tui.cli.commands.machines.remote_agents import explain_why_caller_is_not_user
 from sot_tui.cli.shared.console import print_result, print_stderr
 from sot_tui.cli.shared.planned.question import ask
+from sot_tui.command_types.copy_values import Secrets
 from sot_tui.servers import first_copy, secrets, sending
 from sot_tui.servers.connection import Server
-from sot_tui.servers.values import Secrets
 lazy from sot_tui.comm.home import CommHome
 lazy from sot_tui.servers.links import Link
 

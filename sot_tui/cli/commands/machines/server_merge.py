@@ -18,13 +18,13 @@ from sot_tui.cli.shared.console import print_result, print_stderr
 from sot_tui.cli.shared.planned import project_question
 from sot_tui.cli.shared.planned.connection import PlanConnection
 from sot_tui.comm.home import get_current_comm_home
+from sot_tui.command_types.copy_values import Survey, SurveyQuestion
 from sot_tui.git.branches import refs
 from sot_tui.git.merges import plan as plans
 from sot_tui.git.merges.context import MergeContext
 from sot_tui.git.runner import GitReader
 from sot_tui.servers import gone_branches, sending
 from sot_tui.servers.fetching import FetchedOffer
-from sot_tui.servers.values import Survey, SurveyQuestion
 lazy from sot_tui.base import options
 lazy from sot_tui.client.machines.stored import RemoteMachine
 lazy from sot_tui.git.merges.pending.offers import Offer

@@ -2,8 +2,8 @@
 
 import asyncio
 
-from sot_tui.engine.command_types.command import CommandOutcome
-from sot_tui.engine.command_types.terminals import SetTerminalColours
+from sot_tui.client.command import CommandOutcome
+from sot_tui.command_types.terminals import SetTerminalColours
 from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.terminals.colours import stored_colours
 from sot_tui.engine.terminals.services import TerminalServices

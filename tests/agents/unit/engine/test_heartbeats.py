@@ -7,10 +7,10 @@ import pytest
 
 import sot_tui.engine.service  # noqa: F401  (it registers the handlers of the commands)
 from sot_tui.agents.sessions.session import Session
+from sot_tui.command_types.locks import PauseRegistryWrites
 from sot_tui.engine.client import RemoveStaleAddress
 from sot_tui.engine.comm.heartbeats import DEAD_LOCK_SECS, PASS_SECS, RegistryHeartbeatSender
 from sot_tui.engine.comm.registry_observer import RegistryAndLockReader
-from sot_tui.engine.command_types.locks import PauseRegistryWrites
 from sot_tui.engine.commands import CommandContext
 from sot_tui.engine.fleet_events import RegistryLoadFailed
 from sot_tui.engine.mail.mail_service import create_mail_service

@@ -13,7 +13,7 @@ from pathlib import Path
 from packaging.requirements import Requirement
 
 from sot_tui.base import crash_log, machine_name, paths
-from sot_tui.engine.command_types.events import EventTopic
+from sot_tui.command_types.events import EventTopic
 from tests.support.e2e.terminal import Terminal
 from tests.support.polling import DEADLINE_SECS, until
 from tests.support.programs import require_program

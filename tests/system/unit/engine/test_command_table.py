@@ -10,9 +10,9 @@ from msgspec import StructMeta
 from msgspec.structs import fields
 
 from sot_tui.base.errors import RefusedError
+from sot_tui.client import command as table
 from sot_tui.engine import service
 from sot_tui.engine.client import COMMANDS, Command, CommandOutcome, CreateRow, SendMessage, SetAwayMode
-from sot_tui.engine.command_types import command as table
 from sot_tui.engine.commands import HANDLERS, command_handler
 
 USER_ONLY = (

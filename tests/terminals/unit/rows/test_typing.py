@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from sot_tui.engine.command_types.answers import AnswerDialog
+from sot_tui.command_types.answers import AnswerDialog
 from sot_tui.engine.terminals import dialogs, typist
 from sot_tui.engine.terminals.capsule import capsule_client
 from sot_tui.engine.terminals.capsule.capsule_client import CapsuleUnreachable

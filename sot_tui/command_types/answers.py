@@ -1,7 +1,7 @@
 """Commands that answer, clear or snooze an agent's request for the user's attention."""
 
 from sot_tui.base.json_values import json_keys
-from sot_tui.engine.command_types.command import (
+from sot_tui.client.command import (
     READS,
     USER_ONLY,
     WRITES,

@@ -1,8 +1,8 @@
 """Commands that plan, queue, cancel and undo merges. All text in their results is untrusted."""
 
 from sot_tui.base.records import Record
-from sot_tui.engine.command_types.command import READS, USER_ONLY, Command, CommandOutcome, ResultWithErrorField
-from sot_tui.engine.command_types.terminals import UsesCallerEnvironment
+from sot_tui.client.command import READS, USER_ONLY, Command, CommandOutcome, ResultWithErrorField
+from sot_tui.command_types.terminals import UsesCallerEnvironment
 from sot_tui.git.merges.pending.expectation import LandingForecast
 
 

@@ -6,7 +6,7 @@ from sot_tui.agents import catalog
 from sot_tui.agents.conversations import PastConversation
 from sot_tui.base.json_values import json_keys
 from sot_tui.base.records import Record
-from sot_tui.engine.command_types.command import (
+from sot_tui.client.command import (
     READS,
     WRITES,
     Command,

@@ -1,7 +1,7 @@
 """Commands for agents that were stopped by a usage limit, a reboot or a kill."""
 
-from sot_tui.engine.command_types.command import READS, USER_ONLY, Command, CommandOutcome, ResultWithErrorField
-from sot_tui.engine.command_types.terminals import UsesCallerEnvironment
+from sot_tui.client.command import READS, USER_ONLY, Command, CommandOutcome, ResultWithErrorField
+from sot_tui.command_types.terminals import UsesCallerEnvironment
 
 
 class ContinueStoppedAgents(

@@ -5,7 +5,7 @@ from typing import Self
 from sot_tui.agents.prompts.attachments import AttachmentPart
 from sot_tui.base.json_values import json_keys
 from sot_tui.base.records import Record
-from sot_tui.engine.command_types.command import (
+from sot_tui.client.command import (
     READS,
     USER_ONLY,
     WRITES,

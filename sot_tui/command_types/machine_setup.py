@@ -1,7 +1,7 @@
 """Commands that set up the engine's machine: agents' hooks, push notifications, and a project's worktrees."""
 
-from sot_tui.engine.command_types.command import READS, USER_ONLY, Command, CommandOutcome, ResultWithErrorField
-from sot_tui.engine.command_types.terminals import UsesCallerEnvironment
+from sot_tui.client.command import READS, USER_ONLY, Command, CommandOutcome, ResultWithErrorField
+from sot_tui.command_types.terminals import UsesCallerEnvironment
 from sot_tui.git.working_copy.values import ProjectQuestion, ProjectRecipe
 
 

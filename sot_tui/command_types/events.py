@@ -4,7 +4,7 @@ from enum import Enum
 
 from sot_tui.base.json_values import json_keys
 from sot_tui.base.records import Record
-from sot_tui.engine.command_types.command import READS, Command, CommandResult
+from sot_tui.client.command import READS, Command, CommandResult
 
 
 class EventTopic(Enum):

@@ -3,8 +3,8 @@
 from sot_tui.agents.conversations import PastConversation
 from sot_tui.agents.transcripts.reading.entries import TranscriptEntry
 from sot_tui.base.records import Record
-from sot_tui.engine.command_types.command import READS, WRITES, Command, CommandOutcome, ResultWithErrorField
-from sot_tui.engine.command_types.terminals import UsesCallerEnvironment
+from sot_tui.client.command import READS, WRITES, Command, CommandOutcome, ResultWithErrorField
+from sot_tui.command_types.terminals import UsesCallerEnvironment
 
 CONVERSATIONS_LIMIT = 1000
 FINISHED_TASKS_LIMIT = 10_000

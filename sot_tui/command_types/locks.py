@@ -5,8 +5,8 @@ from typing import Self
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.json_values import json_keys
+from sot_tui.client.command import READS, WRITES, Command, CommandOutcome, CommandResult
 from sot_tui.comm.lock_inspection import RegistryLockReclaimMarkers
-from sot_tui.engine.command_types.command import READS, WRITES, Command, CommandOutcome, CommandResult
 from sot_tui.fleet.proc_locks import InboxLockScan
 from sot_tui.fleet.values.registry_lock import RegistryLockState
 

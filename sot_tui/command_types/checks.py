@@ -1,6 +1,6 @@
 """Commands about the check of an agent's work. `Fleet.checks` has the results."""
 
-from sot_tui.engine.command_types.command import READS, Command, CommandOutcome, ResultWithErrorField
+from sot_tui.client.command import READS, Command, CommandOutcome, ResultWithErrorField
 
 
 class CheckOutput(ResultWithErrorField):

@@ -1,7 +1,7 @@
 """Commands for reading an agent's changes, and for storing the user's review of them."""
 
-from sot_tui.engine.command_types.command import READS, USER_ONLY, WRITES, Command, CommandOutcome, ResultWithErrorField
-from sot_tui.engine.command_types.terminals import UsesCallerEnvironment
+from sot_tui.client.command import READS, USER_ONLY, WRITES, Command, CommandOutcome, ResultWithErrorField
+from sot_tui.command_types.terminals import UsesCallerEnvironment
 from sot_tui.git.reviews.values import DiffRange, ReviewComment, ReviewDiff, ReviewedVersion
 from sot_tui.git.status import GitStatus
 

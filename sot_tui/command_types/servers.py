@@ -3,17 +3,17 @@
 `git/merges/pending/offers.py` explains copy, home and offer.
 """
 
-from sot_tui.engine.command_types.command import READS, Command, CommandOutcome, ResultWithErrorField
-from sot_tui.engine.command_types.terminals import UsesCallerEnvironment
-from sot_tui.fleet.planned.warnings.values import PlanWarning
-from sot_tui.servers.arrival_values import Arrival
-from sot_tui.servers.values import (
+from sot_tui.client.command import READS, Command, CommandOutcome, ResultWithErrorField
+from sot_tui.command_types.arrival_values import Arrival
+from sot_tui.command_types.copy_values import (
     BranchUpdate,
     CopyLocation,
     Secrets,
     Survey,
     SurveyQuestion,
 )
+from sot_tui.command_types.terminals import UsesCallerEnvironment
+from sot_tui.fleet.planned.warnings.values import PlanWarning
 
 # -- from a dashboard to the engine at home ----------------------------------------------------------------------------
 

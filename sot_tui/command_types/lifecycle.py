@@ -1,9 +1,9 @@
 """Commands with which the user decides about a task. `Fleet.decisions` has the results."""
 
 from sot_tui.base.json_values import json_keys
-from sot_tui.engine.command_types.command import USER_ONLY, Command, CommandOutcome, ResultWithErrorField
-from sot_tui.engine.command_types.merges import TaskToSendBack
-from sot_tui.engine.command_types.terminals import UsesCallerEnvironment
+from sot_tui.client.command import USER_ONLY, Command, CommandOutcome, ResultWithErrorField
+from sot_tui.command_types.merges import TaskToSendBack
+from sot_tui.command_types.terminals import UsesCallerEnvironment
 
 
 class AcceptTask(Command[CommandOutcome], name="accept_task"):

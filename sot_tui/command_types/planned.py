@@ -4,8 +4,8 @@ from typing import Self
 
 from sot_tui.agents import catalog
 from sot_tui.base.json_values import json_keys
-from sot_tui.engine.command_types.command import READS, Command, CommandOutcome, CommandResult
-from sot_tui.engine.command_types.terminals import UsesCallerEnvironment
+from sot_tui.client.command import READS, Command, CommandOutcome, CommandResult
+from sot_tui.command_types.terminals import UsesCallerEnvironment
 from sot_tui.fleet.planned.agents import TaskAgent
 from sot_tui.fleet.planned.conditions import NOW, StartCondition
 from sot_tui.fleet.planned.guards import UsualWay

@@ -8,8 +8,8 @@ from typing import Self
 
 from sot_tui.base.json_values import json_keys
 from sot_tui.base.records import Record
-from sot_tui.engine.command_types.command import USER_ONLY, WRITES, Command, CommandOutcome, CommandResult
-from sot_tui.engine.command_types.terminals import UsesCallerEnvironment
+from sot_tui.client.command import USER_ONLY, WRITES, Command, CommandOutcome, CommandResult
+from sot_tui.command_types.terminals import UsesCallerEnvironment
 
 NO_GITHUB_REMOTE = "no_github_remote"
 """A value of `PullRequestJobProgress.cause`."""

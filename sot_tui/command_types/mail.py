@@ -7,8 +7,7 @@ from typing import Self
 from sot_tui.base.clock import parse_timestamp
 from sot_tui.base.json_values import json_keys
 from sot_tui.base.records import Record
-from sot_tui.comm import threads
-from sot_tui.engine.command_types.command import (
+from sot_tui.client.command import (
     READS,
     WRITES,
     Command,
@@ -16,6 +15,7 @@ from sot_tui.engine.command_types.command import (
     CommandResult,
     ResultWithErrorField,
 )
+from sot_tui.comm import threads
 from sot_tui.fleet.planned.conditions import StartCondition
 lazy from sot_tui.comm import questions
 

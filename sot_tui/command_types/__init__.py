@@ -1,0 +1,1 @@
+"""The commands that dashboards and subcommands send to the engine, and their results. `engine.client` exports them."""
