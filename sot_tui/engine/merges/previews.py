@@ -5,7 +5,7 @@ from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from itertools import product
 
-from sot_tui.base.errors import SotError
+from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.base.task_text import make_commit_subject
 from sot_tui.command_types.merges import (
     MergeDigest,
@@ -51,45 +51,27 @@ def preview_merges(
     """
     fetcher = UpstreamFetcher()
 
-    def get_plan_or_error(agent: AgentToMerge) -> MergePlan | str:
-        """Return the agent's plan, or the reason why there is none."""
-        try:
-            if agent.folder:
-                ignored = cleanup.list_ignored_files_to_lose(agent.folder) if request.delete_ignored else ()
-                plan = planning.plan_merge(
-                    home,
-                    agent.folder,
-                    occupants,
-                    request.into,
-                    consent=RemovalConsent(ignored),
-                    chosen=request.files,
-                    fetcher=fetcher,
-                    for_request=request.for_request,
-                )
-                return planning.foresee_refusals(plan, occupants)
-        except planning.NothingToCommitError as error:
-            return error.reason
-        except SotError as error:
-            return explain_missing_folder(agent.folder) or error.message
-        return "That agent has no folder on this machine"
+    def plan_agent(agent: AgentToMerge) -> MergePlan:
+        if not agent.folder:
+            raise RefusedError("That agent has no folder on this machine")
+        ignored = cleanup.list_ignored_files_to_lose(agent.folder) if request.delete_ignored else ()
+        plan = planning.plan_merge(
+            home,
+            agent.folder,
+            occupants,
+            request.into,
+            consent=RemovalConsent(ignored),
+            chosen=request.files,
+            fetcher=fetcher,
+            for_request=request.for_request,
+        )
+        return planning.foresee_refusals(plan, occupants)
 
-    planned: dict[AgentToMerge, MergePlan] = {}
-    unplanned: list[MergePreview] = []
+    planned, refused = order.plan_landing(agents, plan_agent, get_name=lambda agent: agent.name)
+    unplanned = [_build_error_preview(agent, error) for agent, error in refused]
+    ordered = [plan for _, plan in planned]
     with ThreadPoolExecutor(planning.PLANNING_THREADS) as pool:
-        for agent, plan in zip(agents, pool.map(get_plan_or_error, agents), strict=True):
-            if isinstance(plan, str):
-                unplanned.append(_build_error_preview(agent, plan))
-                continue
-            twins = [other for other, item in planned.items() if item.source.path == plan.source.path]
-            if twins:
-                error = f"It works on the same branch as {twins[0].name}"
-                unplanned.append(MergePreview(agent.key, agent.name, agent.folder, error=error))
-            else:
-                planned[agent] = plan
-        given = list(planned)
-        planned = {given[position]: plan for position, plan in order.order_plans(list(planned.values())).items()}
-        previews = list(pool.map(_build_merge_preview, planned, planned.values()))
-    ordered = list(planned.values())
+        previews = list(pool.map(_build_merge_preview, (agent for agent, _ in planned), ordered))
     missing_bases = [_explain_missing_base(plan, ordered, task_titles) for plan in ordered]
     if len(agents) > 1 or request.for_request:
         previews = list(map(_leave_out, _add_forecasts(previews, ordered), missing_bases, strict=False))
@@ -267,15 +249,21 @@ def _list_files_to_choose_from(plan: MergePlan) -> tuple[UncommittedFile, ...]:
     return tuple(sorted(files, key=lambda file: file.is_earlier))
 
 
-def _build_error_preview(agent: AgentToMerge, error: str) -> MergePreview:
+def _build_error_preview(agent: AgentToMerge, error: SotError) -> MergePreview:
     """Build a merge preview that carries `error` instead of a plan.
 
     It lists the repository's branches, so that the user can try another target branch.
     """
+    if not agent.folder or isinstance(error, order.SameBranchError):
+        return MergePreview(agent.key, agent.name, agent.folder, error=error.message)
+    if isinstance(error, planning.NothingToCommitError):
+        reason = error.reason
+    else:
+        reason = explain_missing_folder(agent.folder) or error.message
     command = ("for-each-ref", "--sort=-committerdate", "--count=200", "--format=%(refname:lstrip=2)", "refs/heads")
-    branches = runner.read_git_or_empty(agent.folder, *command).split() if agent.folder else []
+    branches = runner.read_git_or_empty(agent.folder, *command).split()
     choices = tuple(branches) if len(branches) > 1 else ()
-    return MergePreview(agent.key, agent.name, agent.folder, error=error, branches=choices)
+    return MergePreview(agent.key, agent.name, agent.folder, error=reason, branches=choices)
 
 
 def _build_merge_description(plan: MergePlan, options: plans.MergeOptions) -> MergeVariantPreview:
