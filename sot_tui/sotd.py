@@ -51,7 +51,7 @@ It logs to sotd.log in $XDG_STATE_HOME/sot (default: ~/.local/state/sot), and su
 notifications (NOTIFY_SOCKET, WATCHDOG_USEC).
 """
 
-_USAGES = {
+USAGES = {
     "run": """\
 Run the background service in this terminal until Ctrl-C or SIGTERM. Your agents keep running after it stops.
 
@@ -145,16 +145,15 @@ def _run_command_and_report_errors(args: list[str]) -> int:
 
 
 def _parse_args_and_run_command(args: list[str]) -> int:
-    parsed = options.ParsedArgs([], [], "")
-    if args and args[0] in _USAGES:
-        parsed = options.parse_args(args[1:], _USAGES[args[0]], 0 if args[0] == "comm" else None)
-        if parsed.has_option("-h", "--help"):
-            write_stdout(_USAGES[args[0]])
-            return 0
-        if parsed.error:
-            raise UsageError(parsed.error)
-        args = [args[0], *parsed.positionals]
-    return _dispatch_command(args, parsed.values_by_option_name)
+    if not args or args[0] not in USAGES:
+        return _dispatch_command(args, {})
+    command, *argv = args
+    text_after = 0 if command == "comm" else None
+    if options.is_help_requested(argv, USAGES[command], text_after):
+        write_stdout(USAGES[command])
+        return 0
+    parsed = options.parse_args(argv, USAGES[command], text_after)
+    return _dispatch_command([command, *parsed.positionals], parsed.values_by_option_name)
 
 
 def _dispatch_command(args: list[str], values: dict[str, str]) -> int:

@@ -11,6 +11,7 @@ from contextlib import suppress
 from types import ModuleType
 lazy from difflib import get_close_matches
 
+lazy from sot_tui.base import options
 lazy from sot_tui.base.about import get_package_version
 lazy from sot_tui.base.errors import ExitCode, SotError, StdoutWriteError, UsageError, describe_error
 lazy from sot_tui.cli import startup
@@ -19,8 +20,9 @@ lazy from sot_tui.cli.dashboard import open_dashboard
 lazy from sot_tui.cli.printing.agent_list import print_agent_list
 lazy from sot_tui.cli.shared import agent_command
 lazy from sot_tui.cli.shared.command_overview import format_full_help, format_short_help
-lazy from sot_tui.cli.shared.console import print_help_if_requested, print_stderr, set_typed_command, write_stdout
+lazy from sot_tui.cli.shared.console import print_stderr, report_usage_error, set_typed_command, write_stdout
 lazy from sot_tui.cli.shared.person import is_read_by_person
+lazy from sot_tui.client.machines.stored import RemoteMachine
 lazy from sot_tui.comm.home import PROTOCOL_VERSION
 lazy from sot_tui.setup import raw_terminal
 lazy from sot_tui.setup.libraries import describe_library_conflict
@@ -208,11 +210,9 @@ def _run_command_on_other_machine(host: str, args: list[str]) -> int:
     if args[0] not in on_machine.RUN_HERE:
         return on_machine.run_on_remote_machine(machine, args)
     module = SUBCOMMANDS[args[0]].load()
-    if print_help_if_requested(args[1:2], module.USAGE):
+    if _print_help_if_requested(module, args[1:]):
         return 0
-    if _wants_dashboard_lines(args):
-        return print_agent_list(machine)
-    return int(module.main(args[1:], machine))
+    return _run_subcommand(module, args, machine)
 
 
 def _wants_dashboard_lines(args: list[str]) -> bool:
@@ -235,8 +235,7 @@ def _dispatch_local_command(args: list[str]) -> int:
     name = args[0]
     if name in SUBCOMMANDS:
         module = SUBCOMMANDS[name].load()
-        text_after = module.text_after(args[1:]) if hasattr(module, "text_after") else None
-        if print_help_if_requested(args[1:], module.USAGE, text_after):
+        if _print_help_if_requested(module, args[1:]):
             return 0
         if name != "hook" and _is_run_by_agent():
             agent_command.prepare(name)
@@ -267,10 +266,24 @@ def _is_run_by_agent() -> bool:
     return any(map(os.environ.get, _AGENT_VARIABLES))
 
 
-def _run_subcommand(module: ModuleType, args: list[str]) -> int:
+def _print_help_if_requested(module: ModuleType, argv: list[str]) -> bool:
+    text_after = module.text_after(argv) if hasattr(module, "text_after") else None
+    is_requested = options.is_help_requested(argv, module.USAGE, text_after)
+    if is_requested:
+        write_stdout(module.USAGE)
+    return is_requested
+
+
+def _run_subcommand(module: ModuleType, args: list[str], machine: RemoteMachine | None = None) -> int:
     if _wants_dashboard_lines(args):
-        return print_agent_list(local_only="--local" in args)
-    return int(module.main(args[1:]))
+        return print_agent_list(machine, local_only="--local" in args and not machine)
+    name, *argv = args
+    try:
+        return int(module.main(argv, machine) if machine else module.main(argv))
+    except options.CommandLineError as error:
+        # The protocol's commands speak under the names of their scripts.
+        prefix = getattr(module, "USAGE_ERROR_PREFIX", f"sot-tui {name}")
+        return report_usage_error(module.USAGE, f"{prefix}: {error.message}")
 
 
 def _report_exception(error: Exception) -> int:

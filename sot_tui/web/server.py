@@ -21,7 +21,7 @@ lazy from aiohttp.typedefs import Handler, Middleware
 
 from sot_tui.base import options, peers
 from sot_tui.base.errors import ExitCode
-from sot_tui.cli.shared.console import print_stderr, report_usage_error, write_stdout
+from sot_tui.cli.shared.console import print_stderr, write_stdout
 lazy from sot_tui.web.routes import create_page_app
 
 USAGE = """\
@@ -61,10 +61,9 @@ def main(argv: list[str]) -> int:
     args = options.parse_args(argv, USAGE)
     values = args.values_by_option_name
     operands = args.positionals
-    usage_error = args.error
     port = values.get("--port", "0")
-    if usage_error or operands or not port.isdecimal() or int(port) not in _PORTS:
-        return report_usage_error(USAGE, f"sot-tui web: {usage_error or 'say --write, or --port and a number'}")
+    if operands or not port.isdecimal() or int(port) not in _PORTS:
+        raise options.CommandLineError("say --write, or --port and a number")
     try:
         return asyncio.run(_serve_dashboard(int(port), writes=args.has_option("--write")))
     except ImportError:

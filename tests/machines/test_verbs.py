@@ -50,6 +50,12 @@ def test_add_finds_sot_tui_through_the_login_shell_and_starts_the_daemon(other_m
         )
 
 
+def test_help_after_other_arguments_runs_nothing_on_the_machine(other_machines, laptop):
+    other_machines.add("atlas")
+    assert "Usage: sot-tui away" in laptop("--on", "atlas", "away", "on", "--help").stdout
+    assert not other_machines.calls()
+
+
 def test_add_installs_and_stores_nothing_if_sot_tui_is_missing_or_the_host_unreachable(other_machines, laptop):
     atlas = other_machines.add("atlas", listed=False)
     atlas.set_login("sh -c 'exit 127'")

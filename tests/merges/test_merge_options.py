@@ -5,6 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 from sot_tui.base.errors import RefusedError
+from sot_tui.cli import dispatch
 from sot_tui.cli.commands.worktree import merge, merge_fleet, merge_selection, merge_undo
 from sot_tui.client.machines.ssh import TERMINAL_VARIABLE
 from sot_tui.comm import registry
@@ -73,7 +74,7 @@ class MergeCommand:
         self.acts = []
         self._monkeypatch.setenv(TERMINAL_VARIABLE, "1" * (answer is not None))
         with typing(answer or b""):
-            code = merge.main(line.split())
+            code = dispatch.main(["merge", *line.split()])
         self.text = "".join(self._capfd.readouterr())
         return code, *self.acts
 

@@ -12,7 +12,7 @@ from sot_tui.base import options
 from sot_tui.base.errors import ExitCode, RefusedError
 from sot_tui.base.text import sanitize_line
 from sot_tui.cli.commands.machines import remote_agents
-from sot_tui.cli.shared.console import print_result, report_usage_error
+from sot_tui.cli.shared.console import print_result
 from sot_tui.cli.shared.engine_start import start_service_for_person
 from sot_tui.client import replying
 from sot_tui.client.local_engine import NOT_A_PERSON, NOT_RUNNING, EngineRefusal, LocalEngineClient
@@ -52,10 +52,8 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
     words = " ".join(args.positionals[1:])
     has_answer = bool((text + words).strip())
     has_two_answers = bool(words and args.values_by_option_name)
-    if args.error or not args.positionals or not has_answer or has_two_answers:
-        return report_usage_error(
-            USAGE, f"sot-tui answer: {args.error or 'give an id, and either a number, words or --text'}"
-        )
+    if not args.positionals or not has_answer or has_two_answers:
+        raise options.CommandLineError("give an id, and either a number, words or --text")
     home = get_current_comm_home()
     request_id = args.positionals[0].strip().lower()
     request_id, machine = remote_agents.split_name_and_machine(home, request_id, on)
@@ -98,9 +96,7 @@ def _answer_as_user(engine: LocalEngineClient | RemoteDaemonConnection, need_id:
         if any(
             (need["id"], need["kind"]) == (need_id, "permission") for need in engine.fetch_attention_items()["needs"]
         ):
-            return report_usage_error(
-                USAGE, "sot-tui answer: a permission takes a number, or --text to deny it with a reason"
-            )
+            raise options.CommandLineError("a permission takes a number, or --text to deny it with a reason")
         text = words
     print_result(sanitize_line(engine.run_command("answer_need", id=need_id, numbers=numbers, text=text)["sentence"]))
     return ExitCode.OK

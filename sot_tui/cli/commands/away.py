@@ -12,7 +12,7 @@ from sot_tui.base.errors import ExitCode, RefusedError
 from sot_tui.base.text import sanitize_line
 from sot_tui.cli.commands.machines.remote_agents import explain_why_caller_is_not_user
 from sot_tui.cli.commands.machines.survey import MultiMachineQuery
-from sot_tui.cli.shared.console import print_result, print_stderr, report_usage_error
+from sot_tui.cli.shared.console import print_result, print_stderr
 from sot_tui.cli.shared.engine_start import start_service_for_person
 from sot_tui.client.local_engine import LocalEngineClient
 from sot_tui.comm.home import get_current_comm_home
@@ -36,8 +36,8 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
     """Set away mode on all machines, or only on `on`. Exit codes: 0, 1 (not set here or on `on`), 2 (usage)."""
     args = options.parse_args(argv, USAGE)
     away = user_input.parse_bool(" ".join(args.positionals)) if args.positionals else True
-    if args.error or away is None:
-        return report_usage_error(USAGE, f"sot-tui away: {args.error or 'say on or off'}")
+    if away is None:
+        raise options.CommandLineError("say on or off")
     home = get_current_comm_home()
     others = MultiMachineQuery(
         home,

@@ -5,7 +5,7 @@ import shlex
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode
 from sot_tui.cli.shared.caller import identify_caller
-from sot_tui.cli.shared.console import print_json, report_failure, report_usage_error, write_stdout
+from sot_tui.cli.shared.console import print_json, report_failure, write_stdout
 from sot_tui.comm.home import get_current_comm_home
 
 USAGE = """\
@@ -17,13 +17,12 @@ Usage: sot-tui context [--rebind] [--json]
 
   --rebind    in an agent that sot-tui started, show its name even if another agent has taken it (join takes it back)
 """
+USAGE_ERROR_PREFIX = "comm-context.sh"
 
 
 def main(argv: list[str]) -> int:
     """Print this agent session's name, project and paths. Exit with 1 if the caller fails the identity check."""
-    args = options.parse_args(argv, USAGE)
-    if args.error_including_stray_arguments:
-        return report_usage_error(USAGE, f"comm-context.sh: {args.error_including_stray_arguments}")
+    args = options.parse_options(argv, USAGE)
     home = get_current_comm_home()
     caller = identify_caller(home, rebind=args.has_option("--rebind"))
     if caller.refusal:

@@ -13,7 +13,7 @@ from sot_tui.base.text import sanitize_line
 from sot_tui.cli.commands.spawn import report_spawn_outcome
 from sot_tui.cli.shared import lost_folder
 from sot_tui.cli.shared.caller import identify_caller
-from sot_tui.cli.shared.console import is_stderr_visible, print_result, print_stderr, report_usage_error
+from sot_tui.cli.shared.console import is_stderr_visible, print_result, print_stderr
 from sot_tui.cli.shared.engine_start import start_service_for_person
 from sot_tui.client.local_engine import LocalEngineClient
 from sot_tui.comm import names, registry
@@ -38,6 +38,7 @@ Usage: sot-tui despawn @AGENT [--list] [--endpoint ENDPOINT]
 Its messages and the project's files are kept. To remove an agent that sot-tui did not start, use
 `sot-tui leave --name ADDRESS`.
 """
+USAGE_ERROR_PREFIX = "comm-despawn.sh"
 
 
 def main(argv: list[str]) -> int:
@@ -45,9 +46,8 @@ def main(argv: list[str]) -> int:
     args = options.parse_args(argv, USAGE)
     values = args.values_by_option_name
     operands = args.positionals
-    error = args.error
-    if error or len(operands) != 1 or operands[0] in {"", "@"}:
-        return report_usage_error(USAGE, f"comm-despawn.sh: {error or 'name one agent'}")
+    if len(operands) != 1 or operands[0] in {"", "@"}:
+        raise options.CommandLineError("name one agent")
     home = get_current_comm_home()
     endpoint = values.get("--endpoint", "")
     whole_list = args.has_option("--list")

@@ -8,7 +8,7 @@ import os
 from sot_tui.agents.catalog import BUILT_IN
 from sot_tui.base import config, options, program
 from sot_tui.base.errors import ExitCode
-from sot_tui.cli.shared.console import print_json, print_stderr, report_usage_error, write_stdout
+from sot_tui.cli.shared.console import print_json, print_stderr, write_stdout
 from sot_tui.client import endpoints
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.setup import probes
@@ -70,16 +70,14 @@ CHECKS = (
 
 def main(argv: list[str]) -> int:
     """Run the checks and print the findings. Exit with 1 if any is a fault, and 2 on a usage error."""
-    args = options.parse_args(argv, USAGE)
-    if args.error_including_stray_arguments:
-        return report_usage_error(USAGE, f"sot-tui doctor: {args.error_including_stray_arguments}")
+    args = options.parse_options(argv, USAGE)
     if args.has_option("--report"):
         if any(args.has_option(option) for option in ("--json", "--try", "--self-test")):
-            return report_usage_error(USAGE, "sot-tui doctor: --report takes no other option")
+            raise options.CommandLineError("--report takes no other option")
         return _print_bug_report()
     if args.has_option("--self-test"):
         if args.has_option("--try"):
-            return report_usage_error(USAGE, "sot-tui doctor: give either --self-test or --try")
+            raise options.CommandLineError("give either --self-test or --try")
         findings = proofs.run_self_test(os.environ)
     else:
         home = get_current_comm_home()

@@ -8,7 +8,7 @@ from sot_tui.base.errors import ExitCode, RefusedError
 from sot_tui.base.text import sanitize_line
 from sot_tui.cli.commands.worktree.changes import add_git_status_to_agents_json
 from sot_tui.cli.shared import agent_lookup, fleet_snapshot, lost_folder
-from sot_tui.cli.shared.console import print_json, report_failure, report_usage_error, write_stdout
+from sot_tui.cli.shared.console import print_json, report_failure, write_stdout
 from sot_tui.cli.shared.screen_reasons import fetch_screen_reasons
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.fleet import as_json, explanation, labels
@@ -30,8 +30,8 @@ Usage: sot-tui explain @AGENT [--json]
 def main(argv: list[str]) -> int:
     """Print the evidence for an agent's status. Exit codes: 0, 1 (unknown agent or unreadable registry), 2 (usage)."""
     args = options.parse_args(argv, USAGE)
-    if args.error or len(args.positionals) != 1:
-        return report_usage_error(USAGE, f"sot-tui explain: {args.error or 'name one agent'}")
+    if len(args.positionals) != 1:
+        raise options.CommandLineError("name one agent")
     home = get_current_comm_home()
     code = agent_lookup.run_on_agents_machine(home, ["explain", *argv], args.positionals)
     if code is not None:

@@ -135,12 +135,15 @@ def main(argv: list[str]) -> int:
         return _run_tool_hook_server()
     if _are_hooks_disabled() and _NOTIFY not in argv:
         return ExitCode.OK
-    args = options.parse_args(argv, USAGE)
+    try:
+        args = options.parse_args(argv, USAGE)
+    except options.CommandLineError as error:
+        return report_failure(f"sot-tui hook: {error.message}; sot-tui hook --help lists them")
     event = args.positionals[0] if len(args.positionals) == 1 else ""
     agent = args.values_by_option_name.get("--agent", catalog.DEFAULT.key)
     is_known = event in _AGENT_EVENT_NAMES and agent in catalog.WITH_HOOKS
-    if args.error or not is_known:
-        return report_failure(f"sot-tui hook: {args.error or 'no such event'}; sot-tui hook --help lists them")
+    if not is_known:
+        return report_failure("sot-tui hook: no such event; sot-tui hook --help lists them")
     notify = args.has_option(_NOTIFY)
     can_notify = event in _STOP_EVENTS and bool(catalog.WITH_HOOKS[agent].push_hooks)
     if notify and not can_notify:

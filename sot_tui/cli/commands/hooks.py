@@ -18,7 +18,8 @@ from sot_tui.base import options, paths
 from sot_tui.base.errors import ExitCode, SotError
 from sot_tui.base.plurals import pluralize
 from sot_tui.base.program import require_permanent_install
-from sot_tui.cli.shared.console import print_json, print_result, report_failure, report_usage_error, write_stdout
+from sot_tui.base.records import Record
+from sot_tui.cli.shared.console import print_json, print_result, report_failure, write_stdout
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.hooks import disabled_hooks, hook_entries, install_targets, settings as hook_settings, skills, status_line
 from sot_tui.hooks.install_targets import InstallTarget
@@ -59,14 +60,13 @@ def main(argv: list[str]) -> int:
     args = options.parse_args(argv, USAGE)
     values = args.values_by_option_name
     positional = args.positionals
-    error = args.error
     as_json = args.has_option("--json")
     notify = args.has_option("--notify")
     agents = [values["--agent"]] if "--agent" in values else list(WITH_HOOKS)
-    if error or len(positional) != 1 or positional[0] not in _SUBCOMMANDS or agents[0] not in WITH_HOOKS:
-        return report_usage_error(USAGE, f"sot-tui hooks: {error or 'expected install, uninstall, status or diff'}")
+    if len(positional) != 1 or positional[0] not in _SUBCOMMANDS or agents[0] not in WITH_HOOKS:
+        raise options.CommandLineError("expected install, uninstall, status or diff")
     if as_json and positional[0] != "status":
-        return report_usage_error(USAGE, "sot-tui hooks: --json works only with status")
+        raise options.CommandLineError("--json works only with status")
     usage = args.has_option("--usage")
     subcommand = partial(_SUBCOMMANDS[positional[0]], usage=usage)
     home = get_current_comm_home()
@@ -110,10 +110,6 @@ def _build_settings_with_hooks(
     return (
         status_line.with_status_line_installed(after, os.environ) if usage and target.definition.status_line else after
     )
-
-
-def _lacks_status_line(target: InstallTarget, current: dict[str, Any]) -> bool:
-    return bool(target.definition.status_line) and not status_line.is_status_line_installed(current)
 
 
 def _install_hooks(home: CommHome, target: InstallTarget, notify: bool, *, usage: bool) -> ExitCode:
@@ -231,31 +227,57 @@ def _uninstall_hooks(home: CommHome, target: InstallTarget, notify: bool, *, usa
     return ExitCode.OK
 
 
+class _InstallStatus(Record):
+    """How the settings of one account compare with what `install` would write."""
+
+    hook_count: int
+    present: list[HookSpec]
+    missing: list[HookSpec]
+    """A hook that is also present is outdated."""
+    has_outdated_hooks: bool
+    has_status_line: bool
+    lacks_status_line: bool
+    """Only if `--usage` asks for one."""
+
+
+def _read_status(home: CommHome, target: InstallTarget, *, notify: bool, usage: bool) -> _InstallStatus:
+    """Raises SotError if the settings cannot be read."""
+    agent = target.definition.key
+    program = hook_settings.get_shell_quoted_executable_path(os.environ)
+    current = hook_settings.read_settings(home, target.hook_settings_path).settings
+    has_status_line = status_line.is_status_line_installed(current)
+    return _InstallStatus(
+        hook_count=len(hook_entries.list_hook_entries_to_install(current, agent, notify=notify)),
+        present=[entry for entry, _, _ in hook_entries.find_installed_entries(current, agent)],
+        missing=hook_entries.find_missing_hook_entries(current, agent, program, notify=notify),
+        has_outdated_hooks=hook_entries.are_hooks_outdated(current, agent, program, notify=notify),
+        has_status_line=has_status_line,
+        lacks_status_line=usage and bool(target.definition.status_line) and not has_status_line,
+    )
+
+
 def _print_status(home: CommHome, target: InstallTarget, notify: bool, *, usage: bool) -> ExitCode:
     """Print what is installed for one account of an agent. Fail if anything is missing, outdated or switched off."""
-    agent = target.definition.key
-    path = target.hook_settings_path
-    program = hook_settings.get_shell_quoted_executable_path(os.environ)
-    current = hook_settings.read_settings(home, path).settings
-    missing = hook_entries.find_missing_hook_entries(current, agent, program, notify=notify)
-    count = len(hook_entries.list_hook_entries_to_install(current, agent, notify=notify))
-    present = [entry for entry, _, _ in hook_entries.find_installed_entries(current, agent)]
-    installed = count - sum(entry not in present for entry in missing)
-    print_result(f"{target.agent_and_account_title}: {installed} of {pluralize(count, 'hook')} installed in {path}")
-    for entry in missing:
-        problem = "outdated" if entry in present else "missing"
+    status = _read_status(home, target, notify=notify, usage=usage)
+    installed = status.hook_count - sum(entry not in status.present for entry in status.missing)
+    total = pluralize(status.hook_count, "hook")
+    print_result(f"{target.agent_and_account_title}: {installed} of {total} installed in {target.hook_settings_path}")
+    for entry in status.missing:
+        problem = "outdated" if entry in status.present else "missing"
         matcher = f" ({entry.matcher})" if entry.matcher else ""
         print_result(f"  {problem}: {entry.event}{matcher}: {_format_hook_subcommand(entry)}")
-    absent = usage and _lacks_status_line(target, current)
-    if absent or status_line.is_status_line_installed(current):
-        print_result("  missing: the status line that reports usage" if absent else _STATUS_LINE_NOTE)
+    if status.lacks_status_line:
+        print_result("  missing: the status line that reports usage")
+    elif status.has_status_line:
+        print_result(_STATUS_LINE_NOTE)
+    lacks_file = False
     for name, file in target.get_extra_files_to_install().items():
         state = skills.check_skill_file_state(home, file, name)
         print_result(f"  {_describe_skill_or_file(name)} {state.value}")
-        absent = absent or state in {SkillFileState.MISSING, SkillFileState.OTHER}
-    if _warn_if_hooks_disabled(home, target) or missing or absent:
+        lacks_file = lacks_file or state in {SkillFileState.MISSING, SkillFileState.OTHER}
+    if _warn_if_hooks_disabled(home, target) or status.missing or status.lacks_status_line or lacks_file:
         return ExitCode.FAILED
-    if hook_entries.are_hooks_outdated(current, agent, program, notify=notify):
+    if status.has_outdated_hooks:
         print_result("  it has hooks from another sot-tui version or path; sot-tui hooks install replaces them")
         return ExitCode.FAILED
     return ExitCode.OK
@@ -266,31 +288,24 @@ def _print_status_json(home: CommHome, targets: list[InstallTarget], *, notify: 
     agents: list[dict[str, object]] = []
     for target in targets:
         agent = target.definition.key
-        path = target.hook_settings_path
-        status: dict[str, object] = {"agent": agent, "file": path, "hooks": len(WITH_HOOKS[agent].hooks)}
+        files = target.get_extra_files_to_install()
+        shown: dict[str, object] = {"agent": agent, "file": target.hook_settings_path}
+        shown["hooks"] = len(WITH_HOOKS[agent].hooks)
         try:
-            current = hook_settings.read_settings(home, path).settings
-            missing = hook_entries.find_missing_hook_entries(
-                current, agent, hook_settings.get_shell_quoted_executable_path(os.environ), notify=notify
-            )
-            status["hooks"] = len(hook_entries.list_hook_entries_to_install(current, agent, notify=notify))
-            status["missing"] = [asdict(entry) for entry in missing]
-            status["usage"] = status_line.is_status_line_installed(current)
-            if usage and _lacks_status_line(target, current):
-                code = ExitCode.FAILED
-            status["skills"] = {
-                name: skills.check_skill_file_state(home, target.get_extra_files_to_install()[name], name).name.lower()
-                for name in skills.SKILLS
+            status = _read_status(home, target, notify=notify, usage=usage)
+            shown["hooks"] = status.hook_count
+            shown["missing"] = [asdict(entry) for entry in status.missing]
+            shown["usage"] = status.has_status_line
+            shown["skills"] = {
+                name: skills.check_skill_file_state(home, files[name], name).name.lower() for name in skills.SKILLS
             }
+            is_incomplete = bool(status.missing) or status.lacks_status_line
         except SotError as error:
-            missing = list(WITH_HOOKS[agent].hooks)
-            status["fault"] = error.message
-        status["off"] = [
-            blocker.reason
-            for blocker in disabled_hooks.find_settings_that_disable_hooks(home, target.environ, target.definition)
-        ]
-        agents.append(status)
-        if missing or status["off"]:
+            shown["fault"] = error.message
+            is_incomplete = True
+        blockers = disabled_hooks.find_settings_that_disable_hooks(home, target.environ, target.definition)
+        agents.append(shown | {"off": [blocker.reason for blocker in blockers]})
+        if is_incomplete or blockers:
             code = ExitCode.FAILED
     print_json({"agents": agents})
     return code

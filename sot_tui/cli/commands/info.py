@@ -14,7 +14,7 @@ from sot_tui.base import about, config, options, paths
 from sot_tui.base.clock import format_age, read_env_seconds
 from sot_tui.base.errors import ExitCode
 from sot_tui.base.text import sanitize_line
-from sot_tui.cli.shared.console import print_json, print_stderr, report_usage_error, write_stdout
+from sot_tui.cli.shared.console import print_json, print_stderr, write_stdout
 from sot_tui.client import endpoints, topology
 from sot_tui.comm import mounts
 from sot_tui.comm.home import PROTOCOL_VERSION, CommHome, get_current_comm_home
@@ -39,11 +39,9 @@ It changes nothing. To check for problems, run `sot-tui doctor`.
 
 def main(argv: list[str]) -> int:
     """Print sot-tui's paths, settings and connections as text or JSON. Exit with 2 on a usage error."""
-    args = options.parse_args(argv, USAGE)
-    if args.error_including_stray_arguments:
-        return report_usage_error(USAGE, f"sot-tui info: {args.error_including_stray_arguments}")
+    args = options.parse_options(argv, USAGE)
     if args.has_option("--json") and args.has_option("--keys"):
-        return report_usage_error(USAGE, "sot-tui info: choose one of --json and --keys")
+        raise options.CommandLineError("choose one of --json and --keys")
     home = get_current_comm_home()
     settings = config.load_config(os.environ, home.disk)
     print_stderr(*(f"note: {warning}" for warning in settings.warnings))

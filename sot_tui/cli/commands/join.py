@@ -4,7 +4,7 @@ import os
 
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode
-from sot_tui.cli.shared.console import is_stderr_visible, print_result, print_stderr, report_usage_error
+from sot_tui.cli.shared.console import is_stderr_visible, print_result, print_stderr
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.identity import join_isolation, joining, session_identity
 
@@ -23,6 +23,7 @@ Usage: sot-tui join [--name ADDRESS | ADDRESS] [--expertise 'A, B'] [--repin]
 Each agent and each terminal that joins keeps its own name; a second one in a project is <project>-term-<machine>.
 Scripts without a terminal share one. To give a script its own: export SOT_COMM_SELF_FILE=~/.sot-comm/self/NAME.txt
 """
+USAGE_ERROR_PREFIX = "comm-join.sh"
 
 
 def main(argv: list[str]) -> int:
@@ -33,12 +34,11 @@ def main(argv: list[str]) -> int:
     args = options.parse_args(argv, USAGE)
     values = args.values_by_option_name
     operands = args.positionals
-    error = args.error
-    if error or len(operands) > 1:
-        return report_usage_error(USAGE, f"comm-join.sh: {error or 'one address only'}")
+    if len(operands) > 1:
+        raise options.CommandLineError("one address only")
     name = values.get("--name", operands[0] if operands else "")
     if not name.strip() and ("--name" in values or operands):
-        return report_usage_error(USAGE, "comm-join.sh: a handle cannot be empty")
+        raise options.CommandLineError("a handle cannot be empty")
     expertise = values.get("--expertise", os.environ.get("SOT_COMM_EXPERTISE", ""))
     home = get_current_comm_home()
     cwd = session_identity.get_working_folder()

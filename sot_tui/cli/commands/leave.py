@@ -5,13 +5,7 @@ import os
 from sot_tui.base import options, user_input
 from sot_tui.base.errors import ExitCode
 from sot_tui.cli.shared.caller import identify_caller
-from sot_tui.cli.shared.console import (
-    name_typed_commands,
-    print_result,
-    print_stderr,
-    report_failure,
-    report_usage_error,
-)
+from sot_tui.cli.shared.console import name_typed_commands, print_result, print_stderr, report_failure
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.identity import handle_spelling, join_isolation, joining
 
@@ -22,6 +16,7 @@ Examples:
 
 Usage: sot-tui leave [--name ADDRESS]
 """
+USAGE_ERROR_PREFIX = "comm-leave.sh"
 
 
 def main(argv: list[str]) -> int:
@@ -29,9 +24,8 @@ def main(argv: list[str]) -> int:
     args = options.parse_args(argv, USAGE)
     values = args.values_by_option_name
     operands = args.positionals
-    error = args.error
-    if error or operands or (values and not user_input.parse_handle(values["--name"])):
-        return report_usage_error(USAGE, f"comm-leave.sh: {error or 'an address is given with --name'}")
+    if operands or (values and not user_input.parse_handle(values["--name"])):
+        raise options.CommandLineError("an address is given with --name")
     home = get_current_comm_home()
     caller = identify_caller(home)
     if caller.refusal:

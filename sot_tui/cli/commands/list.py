@@ -7,7 +7,7 @@ from sot_tui.base.errors import ExitCode
 from sot_tui.cli.commands.machines import listings
 from sot_tui.cli.commands.machines.survey import MultiMachineQuery
 from sot_tui.cli.shared import fleet_snapshot
-from sot_tui.cli.shared.console import is_script, print_json, report_failure, report_usage_error, write_stdout
+from sot_tui.cli.shared.console import is_script, print_json, report_failure, write_stdout
 from sot_tui.cli.shared.text_listing import TextListing
 from sot_tui.comm import registry
 from sot_tui.comm.home import CommHome, get_current_comm_home
@@ -27,14 +27,13 @@ Usage: sot-tui list [--json] [--local]
 
 The agents on your other machines are included; --local leaves them out.
 """
+USAGE_ERROR_PREFIX = "comm-list.sh"
 _SYSTEM_PATH = "/usr/bin:/bin:/usr/local/bin:/opt/homebrew/bin:/run/current-system/sw/bin"
 
 
 def main(argv: list[str], on: RemoteMachine | None = None) -> int:
     """Print the agents. Exits with 1 if the registry cannot be read."""
-    args = options.parse_args(argv, USAGE)
-    if args.error_including_stray_arguments:
-        return report_usage_error(USAGE, f"comm-list.sh: {args.error_including_stray_arguments}")
+    args = options.parse_options(argv, USAGE)
     home = get_current_comm_home()
     # Agents list the addresses that they can send to, and must not wait for ssh.
     is_agent = not args.has_option("--json") and any(map(os.environ.get, user_check.AGENT_VARIABLES))

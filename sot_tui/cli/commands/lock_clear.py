@@ -6,7 +6,7 @@ may be alive is never cleared.
 
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode
-from sot_tui.cli.shared.console import print_result, report_failure, report_usage_error
+from sot_tui.cli.shared.console import print_result, report_failure
 from sot_tui.comm import registry_lock
 from sot_tui.comm.home import get_current_comm_home
 
@@ -16,6 +16,7 @@ Examples:
 
 Usage: sot-tui lock-clear
 """
+USAGE_ERROR_PREFIX = "comm-registry-lock-clear.sh"
 
 
 def main(argv: list[str]) -> int:
@@ -23,9 +24,7 @@ def main(argv: list[str]) -> int:
 
     Exit codes: 0 (cleared or already free), 1 (not cleared).
     """
-    args = options.parse_args(argv, USAGE)
-    if args.error_including_stray_arguments:
-        return report_usage_error(USAGE, f"comm-registry-lock-clear.sh: {args.error_including_stray_arguments}")
+    options.parse_options(argv, USAGE)
     outcome = registry_lock.clear_stale_lock(get_current_comm_home())
     if isinstance(outcome, registry_lock.RegistryLockNotCleared):
         return report_failure(outcome.message)

@@ -11,14 +11,7 @@ from sot_tui.base.text import sanitize_line
 from sot_tui.cli.commands.machines import listings
 from sot_tui.cli.commands.machines.survey import MultiMachineQuery
 from sot_tui.cli.shared import fleet_snapshot
-from sot_tui.cli.shared.console import (
-    is_typed_at_terminal,
-    print_json,
-    print_stderr,
-    report_failure,
-    report_usage_error,
-    write_stdout,
-)
+from sot_tui.cli.shared.console import is_typed_at_terminal, print_json, print_stderr, report_failure, write_stdout
 from sot_tui.cli.shared.engine_start import start_service_in_fresh_home
 from sot_tui.client.local_engine import BRIEF_SECS, NO_ENGINE, LocalEngineClient
 from sot_tui.comm.home import get_current_comm_home
@@ -56,9 +49,7 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
 
     Exit codes: 0, 1 (could not be read), 2 (usage).
     """
-    args = options.parse_args(argv, USAGE)
-    if args.error_including_stray_arguments:
-        return report_usage_error(USAGE, f"sot-tui needs: {args.error_including_stray_arguments}")
+    args = options.parse_options(argv, USAGE)
     home = get_current_comm_home()
     remote = MultiMachineQuery(
         home, lambda session: session.fetch_attention_items(), on, local_only=args.has_option("--local")

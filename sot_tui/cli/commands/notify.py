@@ -10,7 +10,7 @@ lazy import signal
 
 from sot_tui.base import options as command_line, user_input
 from sot_tui.base.errors import ExitCode
-from sot_tui.cli.shared.console import print_stderr, report_failure, report_usage_error, write_stdout
+from sot_tui.cli.shared.console import print_stderr, report_failure, write_stdout
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.notify import event as events, hook, settings
 lazy from sot_tui.cli.shared import phone_answers
@@ -64,10 +64,7 @@ def main(argv: list[str]) -> int:
         return _send_test_push(get_current_comm_home())
     if argv[:1] == ["answers"]:
         return phone_answers.main(argv[1:])
-    options = parse_notify_options(argv, USAGE)
-    if isinstance(options, str):
-        return report_usage_error(USAGE, f"sot-tui notify: {options}")
-    _send_push_if_configured(options)
+    _send_push_if_configured(parse_notify_options(argv, USAGE))
     return ExitCode.OK
 
 
@@ -88,9 +85,9 @@ def _send_push_if_configured(options: NotifyOptions, data: bytes | None = None) 
         _parse_input_and_send_push(home, options, target, data)
 
 
-def parse_notify_options(argv: list[str], usage: str) -> NotifyOptions | str:
-    """Parse the arguments, or return an error message. Options may start with one dash or two."""
-    known = command_line.parse_options_from_usage(usage)
+def parse_notify_options(argv: list[str], usage: str) -> NotifyOptions:
+    """Parse the arguments, whose options may start with one dash or two. Raises CommandLineError."""
+    known = command_line.read_syntax(usage).options
     # Rewrite `-option` and `--dry-run=BOOL` in the forms that the common parser takes. The last `--dry-run` wins.
     normalized: list[str] = []
     for arg in argv:
@@ -102,14 +99,12 @@ def parse_notify_options(argv: list[str], usage: str) -> NotifyOptions | str:
             continue
         dry_run = user_input.parse_bool(value)
         if dry_run is None:
-            return "--dry-run is true or false"
+            raise command_line.CommandLineError("--dry-run is true or false")
         if dry_run:
             normalized.append(name)
         else:
             normalized = [other for other in normalized if other != name]
     args = command_line.parse_args(normalized, usage)
-    if args.error:
-        return args.error
     options = NotifyOptions(args.values_by_option_name.get("--harness", ""))
     options.state_base = user_input.resolve_typed_path(args.values_by_option_name.get("--state-base", ""), os.environ)
     options.dry_run = args.has_option("--dry-run")

@@ -12,8 +12,9 @@ lazy from threading import Event, Event as Flag, Thread
 
 from sot_tui.base import preload
 from sot_tui.base.errors import ExitCode, SotError
+from sot_tui.base.options import CommandLineError
 from sot_tui.cli.commands.notify import parse_notify_options
-from sot_tui.cli.shared.console import print_stderr, report_failure, report_usage_error, write_stdout
+from sot_tui.cli.shared.console import print_stderr, report_failure, write_stdout
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.notify import settings
 lazy from sot_tui.client.local_engine import BRIEF_SECS, LocalEngineClient
@@ -39,10 +40,8 @@ the service manager. $STEWARD_HELPER_BIN names a program that summarises each fi
 def main(argv: list[str]) -> int:
     """Run `sot-tui notifyd`, the push notification server. Exit codes: 0 (signalled), 1 (failed), 2 (usage)."""
     options = parse_notify_options(argv, USAGE)
-    if isinstance(options, str) or options.positionals:
-        return report_usage_error(
-            USAGE, f"sot-tui notifyd: {options if isinstance(options, str) else 'unknown argument'}"
-        )
+    if options.positionals:
+        raise CommandLineError("unknown argument")
     home = get_current_comm_home()
     target = None if options.dry_run else settings.read_push_target(home, os.environ)
     if target is None and not options.dry_run:

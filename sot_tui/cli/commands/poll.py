@@ -11,7 +11,7 @@ from sot_tui.base import options, paths
 from sot_tui.base.errors import ExitCode, UnreadableError
 from sot_tui.base.text import format_message_for_stdout
 from sot_tui.cli.shared.caller import identify_caller
-from sot_tui.cli.shared.console import print_result, print_stderr, report_failure, report_usage_error, write_stdout
+from sot_tui.cli.shared.console import print_result, print_stderr, report_failure, write_stdout
 from sot_tui.comm import frames, inbox, poll_pages, registry
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.identity import operators
@@ -30,6 +30,7 @@ parts, one for each poll. People and scripts get everything at once.
 
 Exit code 75 means that a message is being delivered right now; run it again.
 """
+USAGE_ERROR_PREFIX = "comm-poll"
 
 
 def main(argv: list[str]) -> int:
@@ -37,9 +38,7 @@ def main(argv: list[str]) -> int:
 
     Exit codes: 0, 1 (nothing read), 75 (the inbox is being written; try again).
     """
-    args = options.parse_args(argv, USAGE)
-    if args.error_including_stray_arguments:
-        return report_usage_error(USAGE, f"comm-poll: {args.error_including_stray_arguments}")
+    args = options.parse_options(argv, USAGE)
     home = get_current_comm_home()
     caller = identify_caller(home)
     if caller.refusal:

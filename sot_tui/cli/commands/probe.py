@@ -9,7 +9,7 @@ from sot_tui.base import options
 from sot_tui.base.errors import ExitCode
 from sot_tui.cli.commands.spawn import report_spawn_outcome
 from sot_tui.cli.shared.caller import identify_caller
-from sot_tui.cli.shared.console import print_stderr, report_usage_error
+from sot_tui.cli.shared.console import print_stderr
 from sot_tui.cli.shared.engine_start import start_service_for_person
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.spawn import probing
@@ -24,6 +24,7 @@ Usage: sot-tui probe NAME [--endpoint ENDPOINT] [LINE...]
 Using the same NAME again reuses the shell. To see it, select it in the dashboard and press Enter.
 `sot-tui despawn @probe-NAME-<host>` stops it and keeps its folder.
 """
+USAGE_ERROR_PREFIX = "comm-probe.sh"
 
 
 def main(argv: list[str]) -> int:
@@ -34,9 +35,8 @@ def main(argv: list[str]) -> int:
     args = options.parse_args(argv, USAGE)
     values = args.values_by_option_name
     operands = args.positionals
-    error = args.error
-    if error or not operands or not operands[0]:
-        return report_usage_error(USAGE, f"comm-probe.sh: {error or 'give the shell a name'}")
+    if not operands or not operands[0]:
+        raise options.CommandLineError("give the shell a name")
     home = get_current_comm_home()
     if "--endpoint" not in values:
         start_service_for_person(home)

@@ -12,7 +12,7 @@ from sot_tui.base.errors import ExitCode, RefusedError, UsageError
 from sot_tui.base.text import sanitize_line
 from sot_tui.cli.commands.machines import remote_agents
 from sot_tui.cli.shared import agent_lookup, attaching, fleet_snapshot, lost_folder
-from sot_tui.cli.shared.console import print_json, print_result, report_failure, report_usage_error
+from sot_tui.cli.shared.console import print_json, print_result, report_failure
 from sot_tui.cli.shared.engine_start import start_service_for_person
 from sot_tui.client.local_engine import NO_ENGINE, LocalEngineClient
 from sot_tui.comm.home import get_current_comm_home
@@ -46,7 +46,7 @@ The exit code is 0 if the prompt was delivered or queued, and 1 if it was neithe
 def text_after(_argv: list[str]) -> int:
     """Return 1, the number of arguments before the prompt text. That one argument is the agent's name.
 
-    `cli` calls this function, so that a `--help` inside the prompt text is not taken for an option.
+    The dispatcher calls this function, so that a `--help` inside the prompt text is not taken for an option.
     """
     return 1
 
@@ -57,7 +57,7 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
     try:
         when = _check_arguments(args)
     except UsageError as error:
-        return report_usage_error(USAGE, f"sot-tui prompt: {error.message}")
+        raise options.CommandLineError(error.message) from error
     try:
         with ExitStack() as connections:
             engine, to = _find_recipient(args.positionals[0], on, connections)
@@ -83,8 +83,8 @@ def _check_arguments(args: options.ParsedArgs) -> StartCondition:
     text = "".join(args.positionals[1:]).strip()
     only_interrupts = interrupts and not _has_prompt(args)
     actions = (text, values.get("--file"), args.has_option("--resume"), only_interrupts)
-    if args.error or not args.positionals or sum(map(bool, actions)) != 1:
-        raise UsageError(args.error or "give an agent, and either a text or --file")
+    if not args.positionals or sum(map(bool, actions)) != 1:
+        raise UsageError("give an agent, and either a text or --file")
     for option in (attaching.ATTACH, "--when"):
         if args.has_option(option) and not _has_prompt(args):
             raise UsageError(f"{option} needs a text")

@@ -15,7 +15,6 @@ lazy from _socket import socket
 from sot_tui.agents.channels import plugin_errors
 from sot_tui.base import options, preload
 from sot_tui.base.errors import ExitCode
-from sot_tui.cli.shared.console import report_usage_error
 from sot_tui.client import hook_to_engine
 from sot_tui.comm.home import get_current_comm_home
 
@@ -39,9 +38,7 @@ def main(argv: list[str]) -> int:
 
     Exit codes: 0, 2 (usage).
     """
-    stray = options.parse_args(argv, USAGE).error_including_stray_arguments
-    if stray:
-        return report_usage_error(USAGE, f"sot-tui prompt-channel: {stray}")
+    options.parse_options(argv, USAGE)
     preload.import_reachable_modules(__name__)
     gc.enable()  # subcommands start with it disabled, as most exit at once
     home = get_current_comm_home()

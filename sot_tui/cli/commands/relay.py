@@ -10,7 +10,7 @@ from sot_tui.base import options
 from sot_tui.base.errors import ExitCode
 from sot_tui.cli.commands.send import parse_recipient, send_message
 from sot_tui.cli.shared.caller import identify_caller
-from sot_tui.cli.shared.console import print_result, print_stderr, report_failure, report_usage_error
+from sot_tui.cli.shared.console import print_result, print_stderr, report_failure
 from sot_tui.client import endpoints, routes, rpc
 from sot_tui.comm import names
 from sot_tui.comm.home import CommHome, get_current_comm_home
@@ -24,6 +24,7 @@ Usage: sot-tui relay send @ADDRESS|--all MESSAGE...
 
 Put -- before a message that starts with a dash. To send a file, use sot-tui send --file.
 """
+USAGE_ERROR_PREFIX = "comm-relay.sh"
 _SHORT_USAGE = 'usage: comm-relay.sh send @to "msg" | --all "msg"'
 
 
@@ -33,8 +34,8 @@ def main(argv: list[str]) -> int:
     Exit codes: 0, 1 (failed), 2 (usage).
     """
     args = options.parse_args(argv, USAGE, text_after(argv))
-    if args.error or (args.has_option("--all") and text_after(argv) > 1):
-        return report_usage_error(USAGE, f"comm-relay.sh: {args.error or 'give one recipient, or --all'}")
+    if args.has_option("--all") and text_after(argv) > 1:
+        raise options.CommandLineError("give one recipient, or --all")
     if args.positionals[:1] != ["send"] or args.has_option("--all"):
         return _publish_notice_through_hub(args.positionals[:1] == ["send"], " ".join(args.positionals[1:]))
     target = parse_recipient(args.positionals[1:])

@@ -26,11 +26,12 @@ def main(argv: list[str]) -> int:
 
     Exit codes: 0, 1 (a mismatch was found), 2 (usage).
     """
-    args = options.parse_args(argv, USAGE)
-    if args.error_including_stray_arguments:
-        error = args.error or f"unknown argument '{args.positionals[0]}'"
-        print_stderr(f"comm-self-audit.sh: {error} (see --help)")
-        return ExitCode.USAGE
+    try:
+        args = options.parse_args(argv, USAGE)
+    except options.CommandLineError as error:
+        return _report_usage_error(error.message)
+    if args.positionals:
+        return _report_usage_error(f"unknown argument '{args.positionals[0]}'")
     slots = check_identity_file_projects(get_current_comm_home())
     count = {finding: sum(result.finding is finding for result in slots) for finding in SlugProjectMatchKind}
     if args.has_option("--json"):
@@ -81,3 +82,8 @@ def _format_audit_line(result: SelfFileProjectCheckResult) -> str:
             return f"no repo=  {result.key}  (@{result.handle})"
         case SlugProjectMatchKind.NOT_KEYED:
             return ""
+
+
+def _report_usage_error(message: str) -> ExitCode:
+    print_stderr(f"comm-self-audit.sh: {message} (see --help)")
+    return ExitCode.USAGE

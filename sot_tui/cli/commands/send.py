@@ -6,7 +6,7 @@ from sot_tui.base import options, paths, text_encoding, user_input
 from sot_tui.base.errors import ExitCode, RefusedError
 from sot_tui.cli.shared import addressing, lost_folder
 from sot_tui.cli.shared.caller import identify_caller
-from sot_tui.cli.shared.console import print_result, print_stderr, report_failure, report_usage_error
+from sot_tui.cli.shared.console import print_result, print_stderr, report_failure
 from sot_tui.client import routes
 from sot_tui.comm import names, registry
 from sot_tui.comm.home import CommHome, get_current_comm_home
@@ -26,6 +26,7 @@ Only the first word is the recipient, so a message can start with @. In place of
 user, or an agent's name in the list, as in @shop/tax.
 A shell needs an address for replies first: run sot-tui join.
 """
+USAGE_ERROR_PREFIX = "comm-send"
 
 BROADCAST = "--broadcast"
 
@@ -39,10 +40,8 @@ def main(argv: list[str]) -> int:
     Exit codes: 0, 1 (failed), 2 (usage).
     """
     args = options.parse_args(argv, USAGE, text_after(argv))
-    if args.error:
-        return report_usage_error(USAGE, f"comm-send: {args.error}")
     if args.has_option(BROADCAST) and (text_after(argv) or args.has_option("--file")):
-        return report_usage_error(USAGE, "comm-send: one target, and a file for a handle only")
+        raise options.CommandLineError("one target, and a file for a handle only")
     if args.has_option(BROADCAST):
         return send_message(BROADCAST, " ".join(args.positionals))
     target = parse_recipient(args.positionals)
@@ -52,7 +51,7 @@ def main(argv: list[str]) -> int:
     if not args.has_option("--file"):
         return send_message(target, " ".join(operands))
     if operands or len(args.options) > 1:
-        return report_usage_error(USAGE, "comm-send: --file takes one path, and no further words")
+        raise options.CommandLineError("--file takes one path, and no further words")
     return _send_file_as_message(
         target, user_input.resolve_typed_path(args.values_by_option_name["--file"], os.environ)
     )

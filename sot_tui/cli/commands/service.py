@@ -8,7 +8,7 @@ import os
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode, SotError
 from sot_tui.base.program import require_permanent_install
-from sot_tui.cli.shared.console import print_result, report_failure, report_usage_error
+from sot_tui.cli.shared.console import print_result, report_failure
 from sot_tui.client import daemon_lock
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.setup import services
@@ -37,13 +37,11 @@ def main(argv: list[str]) -> int:
     Exit codes: 0, 1 (failed, or `status` found no up-to-date file), 2 (usage).
     """
     args = options.parse_args(argv, USAGE)
-    if args.error:
-        return report_usage_error(USAGE, f"sot-tui service: {args.error}")
     positional = args.positionals
     force = args.has_option("--force")
     allowed_actions = {"install"} if force else {"install", "uninstall", "status"}
     if len(positional) != 1 or positional[0] not in allowed_actions:
-        return report_usage_error(USAGE, "sot-tui service: expected install, uninstall or status")
+        raise options.CommandLineError("expected install, uninstall or status")
     home = get_current_comm_home()
     command = services.find_sotd_executable()
     if not command:

@@ -28,11 +28,11 @@ _VERSION = 1
 
 def main(argv: list[str]) -> int:
     """Print the title of a session's push notifications as JSON. Exit codes: 0, 1 (output failed), 2 (usage)."""
-    request = _parse_command_line_options(argv)
-    if request is None:
+    try:
+        harness, session, base = _parse_command_line_options(argv)
+    except options.CommandLineError:
         _print_json_line({"version": _VERSION, "status": "invalid_request"})
         return ExitCode.USAGE
-    harness, session, base = request
     try:
         record = labels.read_label_record(
             get_current_comm_home(), base or settings.notify_state_dir(os.environ), harness, session
@@ -57,16 +57,16 @@ def main(argv: list[str]) -> int:
     return ExitCode.OK
 
 
-def _parse_command_line_options(argv: list[str]) -> tuple[str, str, str] | None:
-    """Return (kind of agent, session id, state folder), or None if an option is invalid or repeated."""
-    args = options.parse_args(argv, USAGE)
+def _parse_command_line_options(argv: list[str]) -> tuple[str, str, str]:
+    """Return (kind of agent, session id, state folder). Raises CommandLineError."""
+    args = options.parse_options(argv, USAGE)
     values = args.values_by_option_name
-    if args.error_including_stray_arguments or len(values) < len(args.options):
-        return None
+    if len(values) < len(args.options):
+        raise options.CommandLineError("an option is repeated")
     harness = values.get("--harness", "")
     session = values.get("--session-id", "")
     if harness not in hook.HARNESSES or not events.is_valid_event_id(session) or "\0" in values.get("--state-base", ""):
-        return None
+        raise options.CommandLineError("an option has an invalid value")
     return harness, session, user_input.resolve_typed_path(values.get("--state-base", ""), os.environ)
 
 

@@ -25,7 +25,9 @@ def main(argv: list[str]) -> int:
 
     Exit codes: 0 (even on failure, so that the session still starts), 2 (usage).
     """
-    if options.parse_args(argv, USAGE).error_including_stray_arguments:
+    try:
+        options.parse_options(argv, USAGE)
+    except options.CommandLineError:
         print_stderr("usage: comm-session-start.sh")
         return ExitCode.USAGE
     expertise = joining.parse_expertise_topics(os.environ.get("SOT_COMM_EXPERTISE", ""))

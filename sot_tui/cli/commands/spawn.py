@@ -8,14 +8,7 @@ from sot_tui.base.errors import ExitCode, RefusedError
 from sot_tui.cli.commands.machines import remote_spawn
 from sot_tui.cli.shared import attaching, lost_folder
 from sot_tui.cli.shared.caller import identify_caller
-from sot_tui.cli.shared.console import (
-    is_stderr_visible,
-    print_result,
-    print_stderr,
-    quote_on_stderr,
-    report_failure,
-    report_usage_error,
-)
+from sot_tui.cli.shared.console import is_stderr_visible, print_result, print_stderr, quote_on_stderr, report_failure
 from sot_tui.cli.shared.engine_start import start_service_for_person
 from sot_tui.cli.shared.person import is_read_by_person
 from sot_tui.client.local_engine import NOT_A_PERSON, EngineRefusal
@@ -50,6 +43,7 @@ The command waits up to 90 seconds for the agent to start; set $SOT_COMM_SPAWN_C
 The second form plans tasks, each in a new worktree (docs/guide/unattended.md). That page explains WHEN.
 With --tasks, it is the same as `sot-tui plan`, whose help explains the other options.
 """
+USAGE_ERROR_PREFIX = "comm-spawn.sh"
 _PLANNING = (
     "--tasks",
     "--when",
@@ -71,29 +65,28 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
     """
     args = options.parse_args(argv, USAGE)
     values = args.values_by_option_name
-    error = args.error
     operands, agent_args = split_agent_arguments(argv, args)
     fields = {option.removeprefix("--"): value for option, value in values.items()}
     fields = {name: value for name, value in fields.items() if name in spawning.SpawnRequest.__struct_fields__}
-    if error or len(operands) > 1:
-        return report_usage_error(USAGE, f"comm-spawn.sh: {error or 'one folder only'}")
+    if len(operands) > 1:
+        raise options.CommandLineError("one folder only")
     home = get_current_comm_home()
     folder, machine = remote_spawn.split_folder_and_machine(home, operands[0] if operands else "", on)
     is_remote = bool(machine) or fields.get("endpoint", "").startswith("ssh:")  # it may define agents of its own
     if machine and "endpoint" in fields:
-        return report_usage_error(USAGE, "comm-spawn.sh: give either a machine or --endpoint")
+        raise options.CommandLineError("give either a machine or --endpoint")
     if not is_remote and not catalog.is_known_agent(fields.get("agent", catalog.DEFAULT.key), os.environ):
-        return report_usage_error(USAGE, f"comm-spawn.sh: no such agent: {fields['agent']}")
+        raise options.CommandLineError(f"no such agent: {fields['agent']}")
     if "name" in fields and not names.is_file_safe_handle(user_input.parse_handle(fields["name"])):
-        return report_usage_error(USAGE, f"comm-spawn.sh: {names.format_invalid_handle_error(fields['name'])}")
+        raise options.CommandLineError(names.format_invalid_handle_error(fields["name"]))
     if agent_args and fields.get("agent") == catalog.SHELL.key:
-        return report_usage_error(USAGE, "comm-spawn.sh: a shell takes no arguments")
+        raise options.CommandLineError("a shell takes no arguments")
     fields["name"] = user_input.parse_handle(fields.get("name", ""))
     folder = folder if is_remote or not folder else user_input.resolve_typed_path(folder, os.environ)
     fields["task"] = attaching.read_task(args, machine)
     request = spawning.SpawnRequest(folder, arguments=agent_args, **fields)
     if args.has_option(*_READING) and not args.has_option("--tasks"):
-        return report_usage_error(USAGE, f"comm-spawn.sh: {', '.join(_READING)} need --tasks")
+        raise options.CommandLineError(f"{', '.join(_READING)} need --tasks")
     if args.has_option(*_PLANNING):
         try:
             return command.plan_tasks(home, args, request, machine)

@@ -42,9 +42,10 @@ _VERBS = "|".join(verb.value for verb in StatusSubcommand)
 
 def main(argv: list[str]) -> int:
     """Run `sot-tui status`: record this session's status. Exit codes: 0, 1 (update discarded), 2 (usage)."""
-    _, operands, error = options.parse_args(argv, USAGE, text_after(argv))
-    if error:
-        print_stderr(f"comm-status.sh: {error}")
+    try:
+        operands = options.parse_args(argv, USAGE, text_after(argv)).positionals
+    except options.CommandLineError as error:
+        print_stderr(f"comm-status.sh: {error.message}")
         return ExitCode.USAGE
     if not operands:
         print_stderr(f'usage: comm-status.sh <{_VERBS}> ["text"]')

@@ -6,14 +6,17 @@ Nothing is written to disk.
 """
 
 import os
+import re
 from contextlib import suppress
+from itertools import pairwise
 
 from sot_tui import sotd
 from sot_tui.agents import catalog
+from sot_tui.base import options
 from sot_tui.base.errors import ExitCode, SotError
 from sot_tui.cli import dispatch
 from sot_tui.cli.manual import usage
-from sot_tui.cli.shared.console import print_help_if_requested, report_usage_error, write_stdout
+from sot_tui.cli.shared.console import write_stdout
 from sot_tui.client.machines import stored
 from sot_tui.comm import names, registry
 from sot_tui.comm.home import get_current_comm_home
@@ -35,6 +38,8 @@ SHELLS = ("bash", "zsh", "fish")
 _REPEATED = frozenset({"@AGENT..."})
 _AGENT_PLACEHOLDERS = _REPEATED | {"@AGENT"}
 """These take any name that `fleet/queries/agent_names.py` finds. An ADDRESS takes only that."""
+_PLACEHOLDER_VALUES = {"VERB": r"(?m)^VERB is ([a-z][^.]*)", "EVENT": r"(?m)^  ([a-z-]+(?:, [a-z-]+)*)  "}
+"""Patterns that find a placeholder's values: in "VERB is a, b or c.", or in the first column of a table."""
 
 
 def main(argv: list[str]) -> int:
@@ -43,8 +48,8 @@ def main(argv: list[str]) -> int:
         write_stdout("".join(f"{line}\n" for line in list_completions(os.path.basename(argv[1]), argv[2:-1], argv[-1])))
     elif len(argv) == 1 and argv[0] in SHELLS:
         write_stdout(read_completion_script(argv[0]))
-    elif not print_help_if_requested(argv[-1:], USAGE):
-        return report_usage_error(USAGE, "sot-tui completion: name one shell: bash, zsh or fish")
+    else:
+        raise options.CommandLineError("name one shell: bash, zsh or fish")
     return ExitCode.OK
 
 
@@ -82,7 +87,7 @@ def _list_machine_names() -> list[str]:
 
 def _complete_subcommand(program: str) -> list[str]:
     if program == "sotd":
-        return [*(form.split()[0] for form in usage.extract_usage_lines(sotd.USAGE, program)), "--help"]
+        return [*sotd.USAGES, "--version", "--help"]
     return [
         *(f"{name}\t{command.summary}" for name, command in dispatch.SUBCOMMANDS.items()),
         dispatch.READ_ONLY,
@@ -95,28 +100,41 @@ def _complete_subcommand(program: str) -> list[str]:
 
 def _complete_argument(program: str, before: list[str], word: str) -> list[str]:
     command = before[0]
-    if "--" in before or (program != "sotd" and command not in dispatch.SUBCOMMANDS):
+    if "--" in before or command not in (sotd.USAGES if program == "sotd" else dispatch.SUBCOMMANDS):
         return []
-    syntax = (
-        usage.parse_usage_syntax(sotd.USAGE, f"sotd {command}")
-        if program == "sotd"
-        else usage.parse_usage_syntax(usage.load_subcommand_help(command), f"sot-tui {command}")
-    )
+    help_text = sotd.USAGES[command] if program == "sotd" else usage.load_subcommand_help(command)
+    syntax = options.read_syntax(help_text)
     if value := syntax.options.get(before[-1]):
         return _complete_placeholder("ACCOUNT" if before[-1] == "--account" else value, word)
+    if before[-1] in syntax.options and f"{before[-1]} MESSAGE..." in help_text:  # as after `send --broadcast`
+        return []
     if word.startswith("-"):
         return [*syntax.options, "--help"]
-    if syntax.subcommands and set(syntax.subcommands).isdisjoint(before[1:]):
-        return syntax.subcommands
-    if choices := syntax.subcommand_choices.get(before[-1]):
+    # Choices that follow a literal belong to it, as in `answers [on|off]`.
+    nested = {first: second for first, second in pairwise(syntax.operands) if first.islower() and "|" in second}
+    actions = [
+        action for item in syntax.operands if item not in nested.values() for action in _list_actions(item, help_text)
+    ]
+    if actions and set(actions).isdisjoint(before[1:]):
+        return actions
+    if choices := nested.get(before[-1]):
         return _complete_placeholder(choices, word)
-    handles = {name.lower() for name in _list_addresses_and_names(with_names="@AGENT" in syntax.placeholders)}
+    all_placeholders = [item for item in syntax.operands if not item.islower()]
+    handles = {name.lower() for name in _list_addresses_and_names(with_names="@AGENT" in all_placeholders)}
     has_handle = any(item.startswith("@") or item.lower() in handles for item in before[1:])
     placeholders = (
-        item for item in syntax.placeholders if not (has_handle and _is_address_placeholder(item)) or item in _REPEATED
+        item for item in all_placeholders if not (has_handle and _is_address_placeholder(item)) or item in _REPEATED
     )
     values = [value for item in dict.fromkeys(placeholders) for value in _complete_placeholder(item, word)]
     return [value for value in values if value != ":folders" or ":files" not in values]  # files include folders
+
+
+def _list_actions(operand: str, help_text: str) -> list[str]:
+    """Return the literal words that an operand stands for, such as `install` and `diff` for `install|diff`."""
+    if operand not in _PLACEHOLDER_VALUES:
+        return operand.split("|") if operand.islower() else []
+    listed = ", ".join(re.findall(_PLACEHOLDER_VALUES[operand], help_text))
+    return [word for word in re.split(r",\s+|\s(?:and|or)\s", listed) if re.fullmatch(r"[a-z-]+", word)]
 
 
 def _is_address_placeholder(placeholder: str) -> bool:

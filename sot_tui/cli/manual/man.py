@@ -6,11 +6,11 @@ import subprocess
 import tempfile
 
 from sot_tui import sotd
-from sot_tui.base import about, program
+from sot_tui.base import about, options, program
 from sot_tui.base.errors import ExitCode
 from sot_tui.cli import dispatch
 from sot_tui.cli.manual import usage
-from sot_tui.cli.shared.console import print_help_if_requested, report_failure, report_usage_error, write_stdout
+from sot_tui.cli.shared.console import report_failure, write_stdout
 
 USAGE = """\
 Examples:
@@ -60,9 +60,7 @@ _ROFF_ESCAPES = {"\\": r"\e", "-": r"\-", "'": r"\(aq", "`": r"\(ga", "~": r"\(t
 def main(argv: list[str]) -> int:
     """Open the man page, or print its roff source if stdout is not a terminal."""
     if argv:
-        if print_help_if_requested(argv, USAGE):
-            return ExitCode.OK
-        return report_usage_error(USAGE, "sot-tui man: it takes no arguments")
+        raise options.CommandLineError("it takes no arguments")
     if not os.isatty(1):
         write_stdout(render_man_page())
         return ExitCode.OK

@@ -9,7 +9,6 @@ The protocol's messages name its `comm-*.sh` scripts. Scripts and pipes get them
 
 import os
 
-from sot_tui.base import options
 from sot_tui.base.errors import ExitCode, StdoutWriteError
 from sot_tui.base.text import sanitize_for_stderr, sanitize_for_stdout
 lazy from sot_tui.base.jsonline import encode_strict_json
@@ -119,15 +118,6 @@ def is_stderr_visible() -> bool:
         return os.isatty(ERR) or os.path.sameopenfile(OUT, ERR)
     except OSError:
         return False
-
-
-def print_help_if_requested(argv: list[str], usage: str, text_after: int | None = None) -> bool:
-    """Print `usage` and return True if the arguments include `-h` or `--help`."""
-    args = options.parse_args(argv, usage, text_after)
-    if args.has_option("-h", "--help") and not (args.error and text_after is not None):  # exit 0 could pass for "sent"
-        write_stdout(usage)
-        return True
-    return False
 
 
 def report_failure(message: str, *, advise: bool = False) -> ExitCode:

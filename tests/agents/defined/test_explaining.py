@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from sot_tui.agents import catalog
+from sot_tui.base.options import CommandLineError
 from sot_tui.cli.commands.recordings import record as record_verb, screen
 from sot_tui.engine.terminals.recognition import screen_check, service
 from tests.agents.defined.test_own_agent import STARTS_AT_ONCE, TITLES, WHOLE, define
@@ -107,7 +108,8 @@ def test_screen_uses_the_patterns_of_the_recorded_or_chosen_agent(tmp_path, defi
 
 def test_screen_refuses_an_agent_without_a_valid_definition(tmp_path, definition_file):
     path = record(tmp_path, "robin")
-    assert screen.main([path, "--agent", "wren"]) == 2
+    with pytest.raises(CommandLineError, match="--agent wants one of"):
+        screen.main([path, "--agent", "wren"])
     with pytest.raises(screen.InvalidRecording, match="robin is not defined here"):
         screen.main([path])
     definition_file.write_text("[titles")

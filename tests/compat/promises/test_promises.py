@@ -18,7 +18,7 @@ from pathlib import Path
 
 from sot_tui.agents import custom_agents
 from sot_tui.base.json_values import list_json_fields
-from sot_tui.base.options import parse_options_from_usage
+from sot_tui.base.options import read_syntax
 from sot_tui.cli import dispatch
 from sot_tui.engine.client import COMMANDS
 from sot_tui.keys import keymap, settings, table
@@ -68,7 +68,7 @@ def test_commands_keep_their_flags(machine):
     helps["sotd"] = subprocess.check_output(["sotd", "--help"], text=True)
     observed = {}
     for command, text in helps.items():
-        options = parse_options_from_usage(text)
+        options = read_syntax(text).options
         observed[command] = {"--help", *(f"{flag} VALUE" if has_value else flag for flag, has_value in options.items())}
     assert find_broken_promises("flags", observed) == []
 

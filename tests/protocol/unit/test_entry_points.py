@@ -130,7 +130,9 @@ def test_keys_setting_that_is_not_a_table_is_reported_and_the_rest_applies():
 
 
 def test_error_that_quotes_bad_input_is_short_and_has_no_control_characters():
-    assert "\x1b" not in options.parse_args(["--a\x1b[2J"], "Usage: x [--all]").error
+    with pytest.raises(options.CommandLineError) as error:
+        options.parse_args(["--a\x1b[2J"], "Usage: x [--all]")
+    assert "\x1b" not in error.value.message
     with pytest.raises(ValueError, match="declare") as error:
         toml_file.parse_toml(f"[{'x' * 5000}]\n" * 2)
     assert len(str(error.value)) < 500

@@ -25,9 +25,10 @@ ODD = "ab \\'\"$~ü#=\n"
 
 @given_few_or_many(WORDS, few=60, many=5000)
 def test_words_after_two_dashes_or_within_text_are_unchanged(words):
-    assert options.parse_args(["--all", "--", *words], USAGE) == ([("--all", "")], words, "")
-    assert options.parse_args(["hi", *words], USAGE, 0) == ([], ["hi", *words], "")
-    assert options.parse_args(["-x", *words], USAGE, 0).error
+    assert options.parse_args(["--all", "--", *words], USAGE) == ([("--all", "")], words)
+    assert options.parse_args(["hi", *words], USAGE, 0) == ([], ["hi", *words])
+    with pytest.raises(options.CommandLineError):
+        options.parse_args(["-x", *words], USAGE, 0)
 
 
 @given_few_or_many(st.text(ODD.replace("$", "").replace("~", "")), st.lists(st.text(ODD)), few=60, many=5000)

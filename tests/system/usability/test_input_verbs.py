@@ -56,20 +56,21 @@ def test_help_option_inside_a_status_or_prompt_is_part_of_the_text(box):
 def test_text_may_start_with_a_dash_even_if_options_may_follow_it(verb):
     usage = dispatch.SUBCOMMANDS[verb].load().USAGE
     words = ["- first item", "-1", "-x is wrong", "->"]
-    assert options.parse_args(words, usage) == ([], words, "")
-    assert "put -- before text" in options.parse_args(["--force"], usage).error
+    assert options.parse_args(words, usage) == ([], words)
+    with pytest.raises(options.CommandLineError, match="put -- before text"):
+        options.parse_args(["--force"], usage)
 
 
 @pytest.mark.guard
 def test_next_option_is_not_taken_for_a_missing_value():
-    known = {"--message": True, "--into": True}
-    assert options.parse_args_with_option_table(["--message", "--into=dev"], known).error == "--message needs a value"
+    with pytest.raises(options.CommandLineError, match="--message needs a value"):
+        options.parse_args(["--message", "--into=dev"], "Usage: x [--message TEXT] [--into BRANCH]")
 
 
 @pytest.mark.parametrize("verb", dispatch.SUBCOMMANDS)
 def test_help_is_still_found_after_each_option_in_a_verbs_usage(verb, capfd):
     usage = dispatch.SUBCOMMANDS[verb].load().USAGE
-    for option, valued in options.parse_options_from_usage(usage).items():
+    for option, valued in options.read_syntax(usage).options.items():
         assert dispatch.main([verb, f"{option}=x" if valued else option, "--help"]) == 0
         assert capfd.readouterr().out == usage
 

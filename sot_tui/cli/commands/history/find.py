@@ -8,7 +8,7 @@ from sot_tui.agents.transcripts import text_search
 from sot_tui.base import clock, jsonline, options
 from sot_tui.base.errors import ExitCode
 from sot_tui.base.text import sanitize_line
-from sot_tui.cli.shared.console import print_stderr, report_usage_error, write_stdout
+from sot_tui.cli.shared.console import print_stderr, write_stdout
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.history import index, search
 from sot_tui.history.files import TranscriptArchive
@@ -45,9 +45,9 @@ def main(argv: list[str]) -> int:
         return ExitCode.OK
     terms = text_search.parse_query(" ".join(args.positionals))
     limit = args.values_by_option_name.get("--limit", "999999999")
-    error = args.error or _find_usage_error(args, limit, has_terms=bool(terms))
+    error = _find_usage_error(args, limit, has_terms=bool(terms))
     if error:
-        return report_usage_error(USAGE, f"sot-tui find: {error}")
+        raise options.CommandLineError(error)
     as_json = args.has_option("--json")
     count = 0
     buffer = ""

@@ -8,7 +8,7 @@ from sot_tui.agents.transcripts import text_search
 from sot_tui.base import clock, options
 from sot_tui.base.errors import ExitCode, SotError
 from sot_tui.base.text import sanitize_line
-from sot_tui.cli.shared.console import print_json, print_stderr, report_usage_error, write_stdout
+from sot_tui.cli.shared.console import print_json, print_stderr, write_stdout
 from sot_tui.client.machines import stored
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.history import finished, search
@@ -29,9 +29,7 @@ It covers this machine only. In the dashboard, W shows all your machines.
 
 def main(argv: list[str]) -> int:
     """Print the finished turns. Exit codes: 0, 2 (usage)."""
-    args = options.parse_args(argv, USAGE)
-    if args.error_including_stray_arguments:
-        return report_usage_error(USAGE, f"sot-tui finished: {args.error_including_stray_arguments}")
+    args = options.parse_options(argv, USAGE)
     home = get_current_comm_home()
     archive = TranscriptArchive(home, os.environ)
     groups = finished.list_finished_turns(archive, only_today=args.has_option("--today"))

@@ -8,7 +8,7 @@ from sot_tui.base.errors import ExitCode, RefusedError, SotError
 from sot_tui.base.text import sanitize_line
 from sot_tui.cli.commands.machines import listings, remote_agents
 from sot_tui.cli.commands.machines.survey import MultiMachineQuery
-from sot_tui.cli.shared.console import print_json, print_result, print_stderr, report_usage_error, write_stdout
+from sot_tui.cli.shared.console import print_json, print_result, print_stderr, write_stdout
 from sot_tui.client import bridge, endpoints
 from sot_tui.client.machines import adding, ssh, stored
 from sot_tui.client.machines.removal import REMOVAL_FACTS
@@ -49,9 +49,9 @@ def main(argv: list[str]) -> int:
     """Run the `machine` subcommand. Exit codes: 0, 1 (failed), 2 (usage)."""
     args = options.parse_args(argv, USAGE)
     action, *operands = args.positionals or ["list"]
-    error = args.error or _find_usage_error(action, operands, args)
+    error = _find_usage_error(action, operands, args)
     if error:
-        return report_usage_error(USAGE, f"sot-tui machine: {error}")
+        raise options.CommandLineError(error)
     home = get_current_comm_home()
     if action == "serve":
         return _bridge_stdio_to_daemon(home, may_start=not args.has_option("--no-start"))

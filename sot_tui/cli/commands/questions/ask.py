@@ -9,7 +9,7 @@ from sot_tui.cli.commands.questions import wait
 from sot_tui.cli.commands.send import parse_recipient
 from sot_tui.cli.shared import addressing, lost_folder
 from sot_tui.cli.shared.caller import identify_caller
-from sot_tui.cli.shared.console import print_json, print_result, print_stderr, report_failure, report_usage_error
+from sot_tui.cli.shared.console import print_json, print_result, print_stderr, report_failure
 from sot_tui.client import routes
 from sot_tui.comm import names, questions, registry
 from sot_tui.comm.home import CommHome, get_current_comm_home
@@ -41,9 +41,9 @@ def main(argv: list[str]) -> int:
     target = parse_recipient(args.positionals)
     text = " ".join(args.positionals[1:]).strip()
     choices = tuple(" ".join(value.split()) for name, value in args.options if name == "--choice")
-    error = args.error or _validate_question(args, target, text, choices)
+    error = _validate_question(args, target, text, choices)
     if error:
-        return report_usage_error(USAGE, f"sot-tui ask: {error}")
+        raise options.CommandLineError(error)
     home = get_current_comm_home()
     seconds = wait.parse_timeout(args)
     caller = identify_caller(home)

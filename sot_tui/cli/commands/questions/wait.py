@@ -18,7 +18,7 @@ from sot_tui.base.text import sanitize_line
 from sot_tui.cli.commands.machines import remote_agents
 from sot_tui.cli.shared import agent_lookup, lost_folder
 from sot_tui.cli.shared.caller import identify_caller
-from sot_tui.cli.shared.console import print_json, print_result, report_usage_error
+from sot_tui.cli.shared.console import print_json, print_result
 from sot_tui.client.machines.status import MachineUnreachable
 from sot_tui.comm import inbox, names, questions, registry
 from sot_tui.comm.home import CommHome, get_current_comm_home
@@ -71,10 +71,8 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
     or a registered address. Only the last can be waited on for a reply.
     """
     args = options.parse_args(argv, USAGE)
-    if args.error or len(args.positionals) != 1 or sum(map(args.has_option, ("--done", "--check", "--reply"))) > 1:
-        return report_usage_error(
-            USAGE, f"sot-tui wait: {args.error or 'give one @AGENT, and one of --done, --check and --reply ID'}"
-        )
+    if len(args.positionals) != 1 or sum(map(args.has_option, ("--done", "--check", "--reply"))) > 1:
+        raise options.CommandLineError("give one @AGENT, and one of --done, --check and --reply ID")
     home = get_current_comm_home()
     seconds = parse_timeout(args)
     as_json = args.has_option("--json")

@@ -78,15 +78,13 @@ def main(argv: list[str]) -> int:
         index = arguments.index("--")
         program = arguments[index + 1 :]
         arguments = arguments[:index]
-    flags, arguments, error = options.parse_args(arguments, USAGE)
+    flags, arguments = options.parse_args(arguments, USAGE)
     extra_words = [value for _, value in flags]
     is_row = not program
     expected_count = 2 if is_row else 1
     is_agent_missing = is_row and bool(arguments) and arguments[0].endswith(".cast")
-    if error or len(arguments) != expected_count or is_agent_missing:
-        error = error or "give an agent and a file, or a file and a program"
-        sys.stderr.write(f"sot-tui record: {error}\n{USAGE}")
-        return ExitCode.USAGE
+    if len(arguments) != expected_count or is_agent_missing:
+        raise options.CommandLineError("give an agent and a file, or a file and a program")
     home = get_current_comm_home()
     file = user_input.resolve_typed_path(arguments[-1], os.environ)
     if os.path.lexists(file):

@@ -47,8 +47,8 @@ class InvalidRecording(SotError):
 def main(argv: list[str]) -> int:
     """Replay a recording; the exit code is 0, 1 (no readable recording or definition) or 2 (usage)."""
     parsed = options.parse_args(argv, USAGE)
-    if parsed.error or len(parsed.positionals) != 1:
-        return _report_usage_error(parsed.error or "one recording is needed")
+    if len(parsed.positionals) != 1:
+        raise options.CommandLineError("one recording is needed")
     as_json = parsed.has_option("--json")
     every = parsed.has_option("--every")
     try:
@@ -56,13 +56,13 @@ def main(argv: list[str]) -> int:
     except ValueError:
         at = math.nan  # refused below, together with "inf" and "nan"
     if not math.isfinite(at or 0):
-        return _report_usage_error("--at wants a number of seconds, like 4.2")
+        raise options.CommandLineError("--at wants a number of seconds, like 4.2")
     if every and at is not None:
-        return _report_usage_error("--at and --every exclude each other")
+        raise options.CommandLineError("--at and --every exclude each other")
     loaded = custom_agents.load_agent_definitions(Disk(), os.environ)
     chosen = parsed.values_by_option_name.get("--agent")
     if chosen is not None and not catalog.is_known_agent(chosen, os.environ):
-        return _report_usage_error(f"--agent wants one of {', '.join(loaded.tables)}")
+        raise options.CommandLineError(f"--agent wants one of {', '.join(loaded.tables)}")
     path = user_input.resolve_typed_path(parsed.positionals[0], os.environ)
     data = _read_file(path)
     columns, lines, events = _parse_recording(path, data)
@@ -141,11 +141,6 @@ def replay_recording_until(
         player.feed_event(event)
         end = event[0]
     return player.snapshot_at(end if at is None else at)
-
-
-def _report_usage_error(reason: str) -> int:
-    sys.stderr.write(f"sot-tui screen: {reason}\n{USAGE}")
-    return ExitCode.USAGE
 
 
 def _print_json(state: ReplaySnapshot, matches: list[StateExplanationLine]) -> None:

@@ -8,7 +8,7 @@ import os
 
 from sot_tui.base import about, options, program
 from sot_tui.base.errors import ExitCode, SotError
-from sot_tui.cli.shared.console import print_result, print_stderr, report_failure, report_usage_error
+from sot_tui.cli.shared.console import print_result, print_stderr, report_failure
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.setup import scripts
 
@@ -32,11 +32,9 @@ def main(argv: list[str]) -> int:
 
     Exit codes: 0, 1 (an error, or another client's scripts are in the way), 2 (usage).
     """
-    args = options.parse_args(argv, USAGE)
-    if args.error_including_stray_arguments:
-        return report_usage_error(USAGE, f"sot-tui install: {args.error_including_stray_arguments}")
+    args = options.parse_options(argv, USAGE)
     if {"--steward", "--no-steward"} <= args.values_by_option_name.keys():
-        return report_usage_error(USAGE, "sot-tui install: give --steward or --no-steward, not both")
+        raise options.CommandLineError("give --steward or --no-steward, not both")
     steward = None  # leaves it as it is
     if args.has_option("--steward", "--no-steward"):
         steward = args.has_option("--steward")

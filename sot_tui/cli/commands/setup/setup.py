@@ -4,7 +4,7 @@ import os
 
 from sot_tui.base import options, program, user_input
 from sot_tui.base.errors import ExitCode
-from sot_tui.cli.shared.console import print_result, print_stderr, report_failure, report_usage_error, write_stdout
+from sot_tui.cli.shared.console import print_result, print_stderr, report_failure, write_stdout
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.hooks import install_targets
 from sot_tui.notify import settings as push_settings
@@ -33,11 +33,9 @@ Exits with 1 if you decline, or if an agent's files could not be read or changed
 
 def main(argv: list[str]) -> int:
     """Preview, confirm and apply the setup. Exit with 1 if declined or anything failed, and 2 on a usage error."""
-    args = options.parse_args(argv, USAGE)
-    if args.error_including_stray_arguments or (args.has_option("--yes") and args.has_option("--dry-run")):
-        return report_usage_error(
-            USAGE, f"sot-tui setup: {args.error_including_stray_arguments or 'give --yes or --dry-run, not both'}"
-        )
+    args = options.parse_options(argv, USAGE)
+    if args.has_option("--yes") and args.has_option("--dry-run"):
+        raise options.CommandLineError("give --yes or --dry-run, not both")
     home = get_current_comm_home()
     removes = args.has_option("--remove")
     # Hooks name this program's path, so it must not be a temporary one. Removing them needs no such check.

@@ -9,7 +9,7 @@ from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
 from sot_tui.cli.commands.machines.remote_agents import explain_why_caller_is_not_user
 from sot_tui.cli.shared import agent_lookup, lost_folder, work_status
-from sot_tui.cli.shared.console import print_result, print_stderr, report_failure, report_usage_error
+from sot_tui.cli.shared.console import print_result, print_stderr, report_failure
 from sot_tui.cli.shared.engine_start import start_service_for_person
 from sot_tui.client.local_engine import LocalEngineClient
 from sot_tui.comm.home import get_current_comm_home
@@ -34,8 +34,8 @@ class DecisionCommand(Record):
     def run(self, argv: list[str]) -> int:
         """Decide about each named task. Exit codes: 0, 1 (one or more were refused), 2 (usage)."""
         args = options.parse_args(argv, self.usage)
-        if args.error or not args.positionals:
-            return report_usage_error(self.usage, f"sot-tui {self.command}: {args.error or 'name a task'}")
+        if not args.positionals:
+            raise options.CommandLineError("name a task")
         home = get_current_comm_home()
         reason = explain_why_caller_is_not_user(home)
         if reason:

@@ -8,7 +8,6 @@ from sot_tui.base.errors import RefusedError, UsageError
 from sot_tui.base.text import sanitize_line
 from sot_tui.cli.commands.machines import remote_agents, remote_spawn
 from sot_tui.cli.commands.tasks import proposing
-from sot_tui.cli.shared.console import report_usage_error
 from sot_tui.cli.shared.planned import command
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.spawn.spawning import SpawnRequest
@@ -53,8 +52,8 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
     """Run `sot-tui plan`. Exit codes: 0, 1 (nothing was planned), 2 (usage)."""
     own, agent_args = _split_at_dashes(argv)
     args = options.parse_args(own, USAGE)
-    if args.error or len(args.positionals) not in {1, 2}:
-        return report_usage_error(USAGE, f"sot-tui plan: {args.error or 'name one file with a list of tasks'}")
+    if len(args.positionals) not in {1, 2}:
+        raise options.CommandLineError("name one file with a list of tasks")
     home = get_current_comm_home()
     path, *rest = args.positionals
     values = args.values_by_option_name
@@ -66,7 +65,7 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
         arguments=agent_args,
     )
     if not machine and not catalog.is_known_agent(request.agent, os.environ):
-        return report_usage_error(USAGE, f"sot-tui plan: no such agent: {request.agent}")
+        raise options.CommandLineError(f"no such agent: {request.agent}")
     names_agent = path.startswith("@") and not os.path.lexists(path)
     why_not_user = remote_agents.explain_why_caller_is_not_user(home)
     if why_not_user:

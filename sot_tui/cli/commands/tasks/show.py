@@ -15,13 +15,7 @@ from sot_tui.cli.commands.worktree.asking import find_engine_for_user
 from sot_tui.cli.printing import changes, output
 from sot_tui.cli.printing.snapshot import open_dashboard_state
 from sot_tui.cli.shared import agent_lookup, lost_folder, work_status
-from sot_tui.cli.shared.console import (
-    is_typed_at_terminal,
-    print_json,
-    print_stderr,
-    report_usage_error,
-    write_stdout,
-)
+from sot_tui.cli.shared.console import is_typed_at_terminal, print_json, print_stderr, write_stdout
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.fleet.lifecycle.phases import Phase
 from sot_tui.fleet.status.attention import AttentionReason
@@ -60,8 +54,8 @@ class _Changes(NamedTuple):
 def main(argv: list[str]) -> int:
     """Run `sot-tui show`. Exit codes: 0, 1 (unknown agent, or no answer to show), 2 (usage)."""
     args = options.parse_args(argv, USAGE)
-    if args.error or len(args.positionals) != 1:
-        return report_usage_error(USAGE, f"sot-tui show: {args.error or 'name one agent or task'}")
+    if len(args.positionals) != 1:
+        raise options.CommandLineError("name one agent or task")
     home = get_current_comm_home()
     code = agent_lookup.run_on_agents_machine(home, ["show", *argv], args.positionals)
     if code is not None:

@@ -6,7 +6,7 @@ from sot_tui.base import options
 from sot_tui.base.errors import ExitCode, RefusedError
 from sot_tui.base.text import sanitize_line
 from sot_tui.cli.shared import agent_lookup, fleet_snapshot, lost_folder, work_status
-from sot_tui.cli.shared.console import print_json, report_failure, report_usage_error, write_stdout
+from sot_tui.cli.shared.console import print_json, report_failure, write_stdout
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.git import changes, diff, summary
 from sot_tui.git.pulls import status_text
@@ -29,8 +29,8 @@ def main(argv: list[str]) -> int:
     Exit codes: 0, 1 (unknown agent, no repository, or git failed), 2 (usage).
     """
     args = options.parse_args(argv, USAGE)
-    if args.error or len(args.positionals) != 1:
-        return report_usage_error(USAGE, f"sot-tui changes: {args.error or 'name one agent'}")
+    if len(args.positionals) != 1:
+        raise options.CommandLineError("name one agent")
     home = get_current_comm_home()
     code = agent_lookup.run_on_agents_machine(home, ["changes", *argv], args.positionals)
     if code is not None:

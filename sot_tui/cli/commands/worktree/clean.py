@@ -12,7 +12,7 @@ from sot_tui.base import options
 from sot_tui.base.errors import ExitCode, RefusedError, SotError, describe_error
 from sot_tui.cli.commands.worktree import status
 from sot_tui.cli.shared.caller import identify_caller
-from sot_tui.cli.shared.console import print_result, print_stderr, report_failure, report_usage_error
+from sot_tui.cli.shared.console import print_result, print_stderr, report_failure
 from sot_tui.comm import registry
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.git import discard_worktree, project, removal, remove_worktree, repos, worktree_journal, worktrees
@@ -54,15 +54,13 @@ def main(argv: list[str]) -> int:
     Exit codes: 0, 1 (an error, or a named worktree was kept), 2 (usage).
     """
     args = options.parse_args(argv, USAGE)
-    if args.error:
-        return report_usage_error(USAGE, f"{_PREFIX} {args.error}")
     wanted = args.positionals
     discard = args.has_option("--discard")
     invalid = next((word for word in wanted if not worktrees.is_valid_worktree_name(word)), "")
     if invalid and (not discard or invalid.startswith("-")):
-        return report_usage_error(USAGE, f"{_PREFIX} {invalid} is neither an option nor a short name")
+        raise options.CommandLineError(f"{invalid} is neither an option nor a short name")
     if discard and not wanted:
-        return report_usage_error(USAGE, f"{_PREFIX} name the worktrees to discard")
+        raise options.CommandLineError("name the worktrees to discard")
     if args.has_option("--caches"):
         return _free_disk_space(args)
     home = get_current_comm_home()
@@ -100,7 +98,7 @@ def main(argv: list[str]) -> int:
 
 def _free_disk_space(args: options.ParsedArgs) -> int:
     if args.positionals or args.has_option("--discard", "--ignored"):
-        return report_usage_error(USAGE, f"{_PREFIX} --caches takes no name, and no other option than --dry-run")
+        raise options.CommandLineError("--caches takes no name, and no other option than --dry-run")
     is_dry_run = args.has_option("--dry-run")
     reason = (
         ""

@@ -24,7 +24,7 @@ from sot_tui.cli.commands.worktree.merge_usage import NO_AGENT_HINT, SELECTING_O
 from sot_tui.cli.shared import agent_lookup, lost_folder, work_status
 from sot_tui.cli.shared.caller import identify_caller
 from sot_tui.cli.shared.command_output import CommandOutputForwarder, print_missing_settings
-from sot_tui.cli.shared.console import print_result, print_stderr, report_failure, report_usage_error
+from sot_tui.cli.shared.console import print_result, print_stderr, report_failure
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.fleet.queries.agent_names import UnknownAgentError
 from sot_tui.fleet.queries.branch_titles import add_titles_to_branches
@@ -104,9 +104,8 @@ def main(argv: list[str], on: RemoteMachine | None = None, *, undoes_only: str =
     With `undoes_only`, `--undo` takes back nothing but a landing from that machine.
     """
     args = options.parse_args(argv, USAGE)
-    mistake = args.error or find_usage_error(args)
-    if mistake:
-        return report_usage_error(USAGE, f"{_PREFIX} {mistake}")
+    if mistake := find_usage_error(args):
+        raise options.CommandLineError(mistake)
     home = get_current_comm_home()
     reason = user_check.explain_why_caller_is_not_user(home, os.environ, home.procs.pid())
     if reason:

@@ -16,7 +16,7 @@ from sot_tui.cli.commands.spawn import print_undelivered_task, report_spawn_outc
 from sot_tui.cli.shared import attaching
 from sot_tui.cli.shared.caller import identify_caller
 from sot_tui.cli.shared.command_output import CommandOutputForwarder, print_missing_settings
-from sot_tui.cli.shared.console import print_result, print_stderr, report_failure, report_usage_error
+from sot_tui.cli.shared.console import print_result, print_stderr, report_failure
 from sot_tui.cli.shared.engine_start import start_service_for_person
 from sot_tui.client import endpoints, terminal_requests
 from sot_tui.comm import names, registry
@@ -65,9 +65,9 @@ def main(argv: list[str]) -> int:
     values = args.values_by_option_name
     operands, agent_args = split_agent_arguments(argv, args)
     agent = values.get("--agent", catalog.DEFAULT.key)
-    usage_error = args.error or _find_usage_error(args, operands, agent_args)
+    usage_error = _find_usage_error(args, operands, agent_args)
     if usage_error:
-        return report_usage_error(USAGE, f"{_PREFIX} {usage_error}")
+        raise options.CommandLineError(usage_error)
     home = get_current_comm_home()
     task = attaching.read_task(args)
     if (task.strip() or agent_args) and not args.has_option(_NO_ROW):

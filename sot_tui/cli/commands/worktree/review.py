@@ -9,7 +9,7 @@ from sot_tui.base.errors import ExitCode, RefusedError
 from sot_tui.base.text import sanitize_line, sanitize_lines
 from sot_tui.cli.commands.tasks import proposing
 from sot_tui.cli.shared import agent_lookup, fleet_snapshot, lost_folder
-from sot_tui.cli.shared.console import print_json, print_result, print_stderr, report_failure, report_usage_error
+from sot_tui.cli.shared.console import print_json, print_result, print_stderr, report_failure
 from sot_tui.cli.shared.engine_start import start_service_for_person
 from sot_tui.client.local_engine import NO_ENGINE, LocalEngineClient
 from sot_tui.comm.home import CommHome, get_current_comm_home
@@ -56,9 +56,9 @@ def main(argv: list[str]) -> int:
     request = argv[argv.index("--") + 1 :] if "--" in argv else []
     names_agent = args.positionals != request
     is_proposal = not names_agent and bool(explain_why_caller_is_not_user(home, os.environ, home.procs.pid()))
-    error = args.error or _find_usage_error(args, reviewer, is_proposal=is_proposal)
+    error = _find_usage_error(args, reviewer, is_proposal=is_proposal)
     if error:
-        return report_usage_error(USAGE, f"sot-tui review: {error}")
+        raise options.CommandLineError(error)
     if is_proposal:
         return _propose_review(home, reviewer, " ".join(request).strip())
     code = agent_lookup.run_on_agents_machine(home, ["review", *argv], args.positionals)

@@ -9,7 +9,7 @@ from typing import Any
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode, SotError
 from sot_tui.base.text import sanitize_line
-from sot_tui.cli.shared.console import print_json, print_stderr, report_failure, report_usage_error, write_stdout
+from sot_tui.cli.shared.console import print_json, print_stderr, report_failure, write_stdout
 from sot_tui.comm import registry
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.fleet import from_registry
@@ -35,9 +35,7 @@ _PREFIX = "sot-tui worktree-status:"
 
 def main(argv: list[str]) -> int:
     """Print the worktrees. Exits with 1 if there is no repository or something could not be read."""
-    args = options.parse_args(argv, USAGE)
-    if args.error_including_stray_arguments:
-        return report_usage_error(USAGE, f"{_PREFIX} {args.error_including_stray_arguments}")
+    args = options.parse_options(argv, USAGE)
     cwd = session_identity.get_working_folder()
     try:
         repo = repos.find_repository(cwd)

@@ -10,7 +10,7 @@ from sot_tui.base import options
 from sot_tui.base.errors import ExitCode, SotError
 from sot_tui.cli.shared import lost_folder
 from sot_tui.cli.shared.caller import identify_caller
-from sot_tui.cli.shared.console import print_result, print_stderr, report_failure, report_usage_error
+from sot_tui.cli.shared.console import print_result, print_stderr, report_failure
 from sot_tui.client import routes
 from sot_tui.comm import registry
 from sot_tui.comm.home import CommHome, get_current_comm_home
@@ -38,9 +38,7 @@ def main(argv: list[str]) -> int:
 
     Exit codes: 0, 1 (partly or wholly failed), 2 (usage).
     """
-    args = options.parse_args(argv, USAGE)
-    if args.error_including_stray_arguments:
-        return report_usage_error(USAGE, f"{_PREFIX} {args.error_including_stray_arguments}")
+    args = options.parse_options(argv, USAGE)
     home = get_current_comm_home()
     caller = identify_caller(home)
     if caller.refusal:
