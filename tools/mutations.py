@@ -295,7 +295,7 @@ MUTATIONS = (
     _answer("another session's request is accepted",
             "engine/answers/hook_requests", " and session.pid in ancestors", "", "another_session"),
     _answer("a notice is given during a turn", "cli/commands/hook",
-          "signalled and not signal_file.has_flag_file(mail_signals.TURN):", "signalled:",
+          "signalled and not signal_file.has_flag_file(signal_files.TURN):", "signalled:",
           "in_a_turn"),
 )  # fmt: skip
 

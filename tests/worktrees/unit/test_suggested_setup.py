@@ -21,7 +21,7 @@ CI = ".github/workflows/ci.yml"
 
 
 @pytest.fixture
-def propose(tmp_path):
+def suggest(tmp_path):
     def run(files):
         for name, text in files.items():
             (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
@@ -41,11 +41,11 @@ def below(folder, files):
     return {f"{folder}/{name}": text for name, text in files.items()}
 
 
-def test_ci_changes_nothing_in_the_proposal_and_its_steps_are_offered_or_named(propose):
+def test_ci_changes_nothing_in_the_proposal_and_its_steps_are_offered_or_named(suggest):
     shards = "npm test -- --shard=${{ matrix.x }}"
     files = workflow("npm ci\nscripts/compile.sh  # words", "npm run smoke", shards, "sh tools.sh", "npm run lint")
     files |= workflow("npm run test:db", name="db", services={}) | {"tools.sh": "sudo apt install x", ".travis.yml": ""}
-    suggestion = propose(NPM | files | {"scripts/compile.sh": "#!/bin/sh\ntouch words\n"})
+    suggestion = suggest(NPM | files | {"scripts/compile.sh": "#!/bin/sh\ntouch words\n"})
     assert (suggestion.setup, suggestion.check) == ("npm ci", "npm run lint && npm test")
     assert suggestion.optional_steps == [
         OptionalStep("scripts/compile.sh", "setup", "ci.yml", ("scripts/compile.sh runs: touch words",)),
@@ -58,23 +58,23 @@ def test_ci_changes_nothing_in_the_proposal_and_its_steps_are_offered_or_named(p
     ]
 
 
-def test_parts_that_make_does_not_test_are_added_or_named(propose):
+def test_parts_that_make_does_not_test_are_added_or_named(suggest):
     files = below("services/tax", PYTHON) | below("web", NPM) | {"api/app.rb": "", "tool/go.mod": ""}
-    suggestion = propose(files | {"Makefile": "test: go\ngo:\n\tcd tool && go test ./...\n"})
+    suggestion = suggest(files | {"Makefile": "test: go\ngo:\n\tcd tool && go test ./...\n"})
     assert suggestion.check == "(cd web && npm run lint) && make test && (cd web && npm test) && (cd services/tax && .venv/bin/python -m pytest)"  # fmt: skip  # noqa: E501
     assert f"(cd services/tax && {PIP})" in suggestion.setup
     assert suggestion.unchecked == "Not checked: Ruby in api"
 
 
-def test_code_without_a_manifest_is_not_called_unchecked_if_a_task_runs_its_tests(propose):
+def test_code_without_a_manifest_is_not_called_unchecked_if_a_task_runs_its_tests(suggest):
     files = {"Makefile": "test:\n\tpython3 -m unittest discover\n", "shop/a.py": "", "web/a.js": ""}
-    assert propose(files).unchecked == "Not checked: JavaScript in web"
+    assert suggest(files).unchecked == "Not checked: JavaScript in web"
 
 
-def test_question_shows_every_script_that_the_commands_run(propose, tmp_path):
+def test_question_shows_every_script_that_the_commands_run(suggest, tmp_path):
     scripts = {"postinstall": "husky", "pretest": "dropdb shop", "test": "run-s test:*", "test:a": "make -C .. all"}
     make = "TOOL = vercel\nall: site\n\t./ship.sh\nsite:\n\t$(TOOL) \\\n\t--prod\nother:\n\trm x\n"
-    propose({"web/package.json": json.dumps({"scripts": scripts}), "Makefile": make, "ship.sh": "# why\nscp a b\nls\n"})
+    suggest({"web/package.json": json.dumps({"scripts": scripts}), "Makefile": make, "ship.sh": "# why\nscp a b\nls\n"})
     assert read_question(str(tmp_path)).notes == (
         "postinstall in web/package.json runs: husky",
         "pretest in web/package.json runs: dropdb shop",
@@ -111,8 +111,8 @@ def test_question_shows_every_script_that_the_commands_run(propose, tmp_path):
         ),
     ],
 )
-def test_offers_for_a_kind_of_project(propose, files, offers):
-    assert [offer.command for offer in propose(files).optional_steps] == offers
+def test_offers_for_a_kind_of_project(suggest, files, offers):
+    assert [offer.command for offer in suggest(files).optional_steps] == offers
 
 
 def test_offer_is_added_to_a_chain_and_removed_from_it():
@@ -168,8 +168,9 @@ def test_offer_is_added_to_a_chain_and_removed_from_it():
         ({"build.gradle.kts": ""}, "", "gradle --no-daemon check"),
     ],
 )
-def test_proposal_for_a_kind_of_project(propose, files, setup, check):
-    assert propose(files)[:2] == (setup, check)
+def test_proposal_for_a_kind_of_project(suggest, files, setup, check):
+    suggestion = suggest(files)
+    assert (suggestion.setup, suggestion.check) == (setup, check)
 
 
 @pytest.mark.parametrize(
