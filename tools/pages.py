@@ -13,11 +13,12 @@ import re
 import sys
 from pathlib import Path
 
+from msgspec.structs import fields
+
 from sot_tui import sotd
 from sot_tui.agents import abilities, custom_agents
 from sot_tui.base.config import KEYS, SettingSpec, SettingType
 from sot_tui.base.disk import Disk
-from sot_tui.base.json_values import list_json_fields
 from sot_tui.cli import dispatch
 from sot_tui.client.command import AccessLevel
 from sot_tui.engine.client import COMMANDS
@@ -213,8 +214,8 @@ def render_socket_page() -> str:
     """Return docs/reference/socket.md with the current tables of window commands, one for each kind of access."""
     tables = {access: f"| Command: {access.value} | Fields |\n|---|---|\n" for access in AccessLevel}
     for name, kind in sorted(COMMANDS.items()):
-        sent = (field for field in list_json_fields(kind) if field.key != "asker")
-        names = ", ".join(f"`{field.key}`{'' if field.is_required else '?'}" for field in sent)
+        sent = (field for field in fields(kind) if field.encode_name != "asker")
+        names = ", ".join(f"`{field.encode_name}`{'' if field.required else '?'}" for field in sent)
         tables[kind.spec.access] += f"| `{name}` | {names} |\n"
     page = (DOCS / "socket.md").read_text(encoding="utf-8")
     return re.sub(r"(?m)(^\| Command: .*\n(\|.*\n)*\n)+", "\n".join(tables.values()) + "\n", page)

@@ -8,7 +8,8 @@ command, a startup question), and `state=clear` withdraws a report.
 import binascii
 from typing import Any
 
-from sot_tui.base.json_values import json_keys
+from msgspec import field
+
 from sot_tui.base.records import Record
 
 IDLE = "idle"
@@ -46,13 +47,12 @@ PARTS_LIMIT = 32
 """The maximum length of a report's text and of its other strings, and the maximum number of background tasks."""
 
 
-@json_keys(summary="says")
 class BackgroundTask(Record):
     """A sub-agent, command or question that runs alongside an agent's main turn."""
 
     id: str
     state: str
-    summary: str
+    summary: str = field(name="says")
     """The task's description, as the agent reported it."""
     since: float
     command: bool = False
@@ -61,13 +61,12 @@ class BackgroundTask(Record):
     """The port that the command listens on. A command with a port counts as a server, not as work."""
 
 
-@json_keys(summary="says")
 class StatusReport(Record):
     """An agent's most recently reported status."""
 
     state: str = ""
     """The main turn's state: one of `STATES`, or empty if none was reported."""
-    summary: str = ""
+    summary: str = field(default="", name="says")
     """The text that came with the state, such as the agent's activity or its question."""
     source: str = ""
     """Where the report was read: `REPORT`, `TITLE`, `SCREEN` and so on."""

@@ -17,7 +17,9 @@ from collections.abc import Callable
 from enum import Enum
 from functools import lru_cache
 from itertools import count
-from typing import NamedTuple, Protocol
+from typing import Protocol
+
+from msgspec.structs import astuple
 
 from sot_tui.base import processes
 from sot_tui.base.process_backends import procfs
@@ -117,7 +119,7 @@ class SystemProcessInfo:
         return cache[key]
 
 
-class ProcessRecord(NamedTuple):
+class ProcessRecord(Record):
     """Identifies the process that holds a lock or created a marker file."""
 
     name: str
@@ -132,12 +134,12 @@ class ProcessRecord(NamedTuple):
     @property
     def serialized_lock_file_line(self) -> str:
         """This process record as stored in a lock or reclaim marker file, with a trailing newline."""
-        return ":".join(self) + "\n"
+        return ":".join(astuple(self)) + "\n"
 
     @property
     def id_for_file_names(self) -> str:
         """This process record as used in file names, with dots instead of colons (LCK-06)."""
-        return ".".join(self)
+        return ".".join(astuple(self))
 
     @property
     def has_all_identity_fields(self) -> bool:

@@ -8,10 +8,9 @@ import re
 from enum import Enum
 from typing import Any, ClassVar, Self, cast, get_args, get_origin
 
-from msgspec import StructMeta
+from msgspec import StructMeta, field
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.json_values import json_keys
 from sot_tui.base.records import Record
 
 REPLY_LOST = "reply_lost"
@@ -132,12 +131,11 @@ class CommandResult(Record):
         raise RefusedError(reason)
 
 
-@json_keys(succeeded="good", message="sentence")
 class CommandOutcome(CommandResult):
     """Success or failure, with a message for the user. An empty message is not shown."""
 
-    succeeded: bool
-    message: str = ""
+    succeeded: bool = field(name="good")
+    message: str = field(default="", name="sentence")
     code: str = ""
     """Identifies a failure that callers handle. Never test the message instead."""
     around_name: tuple[str, ...] = ()
@@ -168,8 +166,7 @@ class CommandOutcome(CommandResult):
         return cls(succeeded=False, message=reason)
 
 
-@json_keys(error="fault")
-class ResultWithErrorField(CommandResult):
+class ResultWithErrorField(CommandResult, rename={"error": "fault"}):
     """A result that carries its error message in the field `error`."""
 
     @classmethod

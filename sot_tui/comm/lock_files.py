@@ -45,12 +45,23 @@ class LockFileState(Enum):
     """Nothing is there."""
     HELD = "held"
     """A file with a valid holder record."""
-    OLDER_VERSION = "held by an older version"
+    OLDER_VERSION = "older_version"
     """A folder, which names no holder and is never reclaimed."""
-    UNPARSABLE = "held by an unknown holder"
+    UNPARSABLE = "unparsable"
     """A file whose record does not parse, or something that is not a regular file. Never reclaimed."""
-    UNREADABLE = "not readable"
+    UNREADABLE = "unreadable"
     """Something that could not be read. Never reclaimed."""
+
+    @property
+    def description(self) -> str:
+        return _LOCK_FILE_STATE_WORDS.get(self, self.value)
+
+
+_LOCK_FILE_STATE_WORDS = {
+    LockFileState.OLDER_VERSION: "held by an older version",
+    LockFileState.UNPARSABLE: "held by an unknown holder",
+    LockFileState.UNREADABLE: "not readable",
+}
 
 
 class LockFileContent(Record):

@@ -1,6 +1,7 @@
 """Commands that answer, clear or snooze an agent's request for the user's attention."""
 
-from sot_tui.base.json_values import json_keys
+from msgspec import field
+
 from sot_tui.client.command import (
     READS,
     USER_ONLY,
@@ -20,12 +21,11 @@ class MarkTurnSeen(Command[CommandOutcome], name="clear_done", access=WRITES):
     handle: str
 
 
-@json_keys(snoozed="aside")
 class SnoozeWaitingAgent(Command[CommandOutcome], name="set_aside", access=WRITES):
     """Snooze an agent's request for attention until the agent's state changes. `snoozed=False` ends the snooze."""
 
     handle: str
-    snoozed: bool = True
+    snoozed: bool = field(default=True, name="aside")
 
 
 class RemoveStaleAddress(Command[CommandOutcome], name="leave", access=WRITES):

@@ -1,7 +1,5 @@
 """What a project's home and its server tell each other. All that a server says is untrusted."""
 
-from typing import NamedTuple
-
 from sot_tui.base.plurals import pluralize
 from sot_tui.base.records import Record
 from sot_tui.fleet.planned.guards import ProjectGuards
@@ -101,11 +99,15 @@ class BranchUpdate(Record):
     sets_own_work_aside: bool = False
 
 
-class Secrets(NamedTuple):
+class Secrets(Record):
     """The names of what a server lacks and gets only when the user says so."""
 
     files: tuple[str, ...] = ()
     has_phone: bool = False
+
+    @property
+    def is_empty(self) -> bool:
+        return not self.files and not self.has_phone
 
     def describe(self) -> str:
         return ", ".join((*self.files, *(["your phone's address"] if self.has_phone else [])))

@@ -2,7 +2,8 @@
 
 from enum import Enum
 
-from sot_tui.base.json_values import json_keys
+from msgspec import field
+
 from sot_tui.base.records import Record
 from sot_tui.client.command import READS, Command, CommandResult
 
@@ -44,16 +45,15 @@ class EventTopic(Enum):
     """A service failed, restarted or recovered, or the file watcher restarted."""
 
 
-@json_keys(succeeded="good", topic="what")
 class EventLogEntry(Record):
     """One line of the event log. Its text may quote untrusted text."""
 
     number: int
     """The line's position in this engine's log, starting at 1."""
     at: float
-    topic: EventTopic
+    topic: EventTopic = field(name="what")
     text: str
-    succeeded: bool = True
+    succeeded: bool = field(default=True, name="good")
     """False when something failed or was refused."""
 
 

@@ -1,6 +1,7 @@
 """Commands with which the user decides about a task. `Fleet.decisions` has the results."""
 
-from sot_tui.base.json_values import json_keys
+from msgspec import field
+
 from sot_tui.client.command import USER_ONLY, Command, CommandOutcome, ResultWithErrorField
 from sot_tui.command_types.merges import TaskToSendBack
 from sot_tui.command_types.terminals import UsesCallerEnvironment
@@ -26,11 +27,10 @@ class ReopenTask(Command[CommandOutcome], name="reopen_task"):
     agent: str
 
 
-@json_keys(message="sentence")
 class UnblockResult(ResultWithErrorField):
     """What was done for a task that could not land, or else the prompt that the caller is to send."""
 
-    message: str = ""
+    message: str = field(default="", name="sentence")
     send_back: TaskToSendBack | None = None
     error: str = ""
 

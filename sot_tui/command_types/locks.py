@@ -3,8 +3,9 @@
 from enum import Enum
 from typing import Self
 
+from msgspec import field
+
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.json_values import json_keys
 from sot_tui.client.command import READS, WRITES, Command, CommandOutcome, CommandResult
 from sot_tui.comm.lock_inspection import RegistryLockReclaimMarkers
 from sot_tui.fleet.proc_locks import InboxLockScan
@@ -37,7 +38,6 @@ class InspectAllLocks(Command[RegistryAndInboxLockStates], name="look_at_locks",
     """
 
 
-@json_keys(paused="rest")
 class PauseRegistryWrites(Command[CommandOutcome], name="rest_writes", access=WRITES):
     """Pause the engine's own registry writes while a lock recovery dialog is open, or resume them.
 
@@ -45,7 +45,7 @@ class PauseRegistryWrites(Command[CommandOutcome], name="rest_writes", access=WR
     update could clear the lock while the user is still deciding.
     """
 
-    paused: bool
+    paused: bool = field(name="rest")
 
     def build_refusal(self, reason: str) -> CommandOutcome:  # noqa: ARG002
         """Report success even when the engine refuses to run this command.
@@ -63,18 +63,17 @@ class LockRecoveryStatus(Enum):
     """The possible results of `ClearStaleRegistryLock`."""
 
     CLEARED = "cleared"
-    ANOTHER = ANOTHER_WRITER
+    ANOTHER = "another"
     """The lock had another holder, or none, by the time the key was pressed or the settle delay was over."""
     REFUSED = "refused"
     """The holder was not proved dead, or the lock could not be cleared. The message says what to do."""
 
 
-@json_keys(message="sentence", outcome="what")
 class LockRecoveryResult(CommandResult):
     """The result of `ClearStaleRegistryLock`, with a one-line message."""
 
-    outcome: LockRecoveryStatus
-    message: str
+    outcome: LockRecoveryStatus = field(name="what")
+    message: str = field(name="sentence")
 
     @classmethod
     def failure(cls, reason: str) -> Self:

@@ -4,8 +4,9 @@ import re
 from enum import Enum
 from typing import Self
 
+from msgspec import field
+
 from sot_tui.base.clock import parse_timestamp
-from sot_tui.base.json_values import json_keys
 from sot_tui.base.records import Record
 from sot_tui.client.command import (
     READS,
@@ -41,11 +42,11 @@ class SendMessage(Command[CommandOutcome], name="send", access=WRITES, if_refuse
 class MessageKind(Enum):
     """Whether an inbox line is addressed to the inbox's owner, is a broadcast, or is neither (FRM-11, FRM-12)."""
 
-    DIRECTED = "to you"
-    BROADCAST = "to all"
-    OTHER = "not counted"
+    DIRECTED = "directed"
+    BROADCAST = "broadcast"
+    OTHER = "other"
     """Addressed to another handle or to nobody, or sent by the handle itself. Shown, but never counted."""
-    UNPARSED = "no message"
+    UNPARSED = "unparsed"
     """A line that is not a strict JSON object."""
 
 
@@ -54,10 +55,9 @@ class YesNoUnknown(Enum):
 
     YES = "yes"
     NO = "no"
-    UNKNOWN = "not known"
+    UNKNOWN = "unknown"
 
 
-@json_keys(was_woken="rung")
 class InboxMessage(Record):
     """One complete line of an inbox. All of its text is untrusted."""
 
@@ -81,7 +81,7 @@ class InboxMessage(Record):
     """The length of the whole text."""
     opened: bool = False
     """Whether the user has opened the message. Only the dashboard tracks this; sessions do not see it."""
-    was_woken: YesNoUnknown = YesNoUnknown.UNKNOWN
+    was_woken: YesNoUnknown = field(default=YesNoUnknown.UNKNOWN, name="rung")
     """Whether the wake line was typed into the recipient's terminal for this message."""
     was_skipped: bool = False
     """Whether it will never be read, because a new agent got the address of its recipient."""
@@ -122,12 +122,11 @@ BODY_CHARS = 100_000
 """The most characters of a message that a screen shows. An editor gets the full text."""
 
 
-@json_keys(error="fault", messages="letters")
 class MessagePage(CommandResult):
     """Some lines of one inbox, oldest first."""
 
     handle: str
-    messages: tuple[InboxMessage, ...] = ()
+    messages: tuple[InboxMessage, ...] = field(default=(), name="letters")
     total: int = 0
     """The number of complete lines in the inbox."""
     batch: int = 0
@@ -136,7 +135,7 @@ class MessagePage(CommandResult):
     """Warnings for the reader, such as a cursor that was moved back or a lock error."""
     busy: bool = False
     """The inbox is being written: try again, nothing was skipped."""
-    error: str = ""
+    error: str = field(default="", name="fault")
     """Why the inbox could not be read; empty on success."""
     waiting: tuple[int, ...] = ()
     """Line numbers of messages to the user that an earlier poll listed and that are still unopened, oldest first."""
@@ -170,18 +169,16 @@ class MessageBody(ResultWithErrorField):
     """The error message; empty on success."""
 
 
-@json_keys(message="letter")
 class ReadMessage(Command[MessageBody], name="read_letter", access=READS):
     """Return the text of a message that was truncated in its inbox page."""
 
-    message: InboxMessage
+    message: InboxMessage = field(name="letter")
 
 
-@json_keys(message="letter")
 class MarkMessageOpened(Command[CommandOutcome], name="mark_opened", access=WRITES):
     """Record in sot-tui's state directory that the user has opened this message."""
 
-    message: InboxMessage
+    message: InboxMessage = field(name="letter")
 
     def build_refusal(self, reason: str) -> CommandOutcome:  # noqa: ARG002
         """Report success even when the engine refuses to run this command.
@@ -271,11 +268,10 @@ class MailSearchPosition(Record):
     """Messages found in the first inbox so far."""
 
 
-@json_keys(messages="letters")
 class MailSearchResult(CommandResult):
     """The messages that one `SearchMail` call found, newest first within each inbox."""
 
-    messages: tuple[InboxMessage, ...] = ()
+    messages: tuple[InboxMessage, ...] = field(default=(), name="letters")
     next: MailSearchPosition | None = None
     """Where the search continues; None when it is complete."""
     notes: tuple[str, ...] = ()
@@ -286,7 +282,6 @@ class MailSearchResult(CommandResult):
         return cls(notes=(reason,))
 
 
-@json_keys(position="spot")
 class SearchMail(Command[MailSearchResult], name="search", access=READS):
     """Search the next part of all inboxes. To continue, pass `MailSearchResult.next`. Nothing is marked as read."""
 
@@ -296,15 +291,14 @@ class SearchMail(Command[MailSearchResult], name="search", access=READS):
     """Only messages from this sender."""
     owner: str = ""
     """Only messages in this handle's inbox, or sent by it."""
-    position: MailSearchPosition | None = None
+    position: MailSearchPosition | None = field(default=None, name="spot")
 
 
-@json_keys(succeeded="good", message="sentence")
 class BroadcastResult(CommandResult):
     """Whom a broadcast has reached. `succeeded` means that every recipient has a copy."""
 
-    succeeded: bool
-    message: str
+    succeeded: bool = field(name="good")
+    message: str = field(name="sentence")
     """How many handles the broadcast reached, or why it was not attempted."""
     failed: tuple[str, ...] = ()
     """The FAILED line for each handle that did not get a copy."""
@@ -349,12 +343,11 @@ class SavedDraft(Record):
     """For a commit's message, the queued merge that is to use it. `left` then holds the agent's id."""
 
 
-@json_keys(errors="faults")
 class SavedDraftList(CommandResult):
     """All saved drafts, oldest first."""
 
     drafts: tuple[SavedDraft, ...] = ()
-    errors: tuple[str, ...] = ()
+    errors: tuple[str, ...] = field(default=(), name="faults")
     """Errors that occurred while reading the drafts."""
 
     @classmethod
@@ -384,19 +377,17 @@ class EditorTempFile(ResultWithErrorField):
     """The error message; empty on success."""
 
 
-@json_keys(message="letter")
 class CreateTempFileForEditor(Command[EditorTempFile], name="lay_out", access=WRITES, if_refused="no file was made"):
     """Write `text`, or the full text of an inbox message, to a private file that the user can open in an editor."""
 
     text: str = ""
-    message: InboxMessage | None = None
+    message: InboxMessage | None = field(default=None, name="letter")
 
 
-@json_keys(path="sheet")
 class ReadAndDeleteEditorFile(Command[MessageBody], name="take_up", access=WRITES, if_refused=""):
     """Read the file that an editor has saved, and remove it."""
 
-    path: EditorTempFile
+    path: EditorTempFile = field(name="sheet")
 
 
 class MarkMessageBatchRead(Command[CommandOutcome], name="listed", access=WRITES):

@@ -2,8 +2,9 @@
 
 from typing import Self
 
+from msgspec import field
+
 from sot_tui.agents import catalog
-from sot_tui.base.json_values import json_keys
 from sot_tui.client.command import READS, Command, CommandOutcome, CommandResult
 from sot_tui.command_types.terminals import UsesCallerEnvironment
 from sot_tui.fleet.planned.agents import TaskAgent
@@ -14,12 +15,11 @@ from sot_tui.fleet.planned.values import PlannedTask
 from sot_tui.fleet.planned.warnings.values import PlanWarning
 
 
-@json_keys(succeeded="good", message="sentence")
 class TaskPlan(CommandResult):
     """The tasks that were planned or previewed, with any warnings. `succeeded` is False if they were refused."""
 
-    succeeded: bool
-    message: str
+    succeeded: bool = field(name="good")
+    message: str = field(name="sentence")
     """How the tasks will run, why they were refused, or why a preview has none."""
     tasks: tuple[PlannedTask, ...] = ()
     """The tasks, each with its title in place of its full text."""

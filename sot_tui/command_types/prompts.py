@@ -2,8 +2,9 @@
 
 from typing import Self
 
+from msgspec import field
+
 from sot_tui.agents.prompts.attachments import AttachmentPart
-from sot_tui.base.json_values import json_keys
 from sot_tui.base.records import Record
 from sot_tui.client.command import (
     READS,
@@ -21,12 +22,11 @@ UNSENT_PROMPT = "unsent-prompt:"
 """Slot prefix of the drafts that the engine makes from the queue of an agent that is gone."""
 
 
-@json_keys(succeeded="good", message="sentence")
 class SendPromptResult(CommandResult):
     """The result of `SendPrompt`. On success, the prompt was delivered or safely queued."""
 
-    succeeded: bool
-    message: str = ""
+    succeeded: bool = field(name="good")
+    message: str = field(default="", name="sentence")
     id: str = ""
     delivered: bool = False
     code: str = ""
@@ -135,12 +135,11 @@ class CompleteWord(Command[Completions], name="complete_word", access=READS):
     word: str
 
 
-@json_keys(succeeded="good", message="sentence")
 class AttachmentReport(CommandResult):
     """What would become of a prompt's attachments and mentions if it were sent to its agent now."""
 
-    succeeded: bool
-    message: str = ""
+    succeeded: bool = field(name="good")
+    message: str = field(default="", name="sentence")
     """If `succeeded`: what the agent would get only as text, for the user to read before sending."""
     missing: tuple[str, ...] = ()
     """The tags of the attachments that the sender must upload first."""

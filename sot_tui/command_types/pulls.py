@@ -6,7 +6,8 @@ background job and returns at once. The caller then repeats `WaitForPullRequestJ
 
 from typing import Self
 
-from sot_tui.base.json_values import json_keys
+from msgspec import field
+
 from sot_tui.base.records import Record
 from sot_tui.client.command import USER_ONLY, WRITES, Command, CommandOutcome, CommandResult
 from sot_tui.command_types.terminals import UsesCallerEnvironment
@@ -51,14 +52,13 @@ class PullRequestFeedbackPreview(Record):
     notes: tuple[str, ...] = ()
 
 
-@json_keys(succeeded="good", message="sentence")
 class PullRequestJobProgress(CommandResult):
     """The progress of a background pull request command, and its result once it is done."""
 
     id: str = ""
     done: bool = False
-    succeeded: bool = True
-    message: str = ""
+    succeeded: bool = field(default=True, name="good")
+    message: str = field(default="", name="sentence")
     """What the job is doing, or how it ended."""
     output: tuple[str, ...] = ()
     """The last lines printed by the check, a hook or the server."""

@@ -2,9 +2,10 @@
 
 from typing import Self
 
+from msgspec import field
+
 from sot_tui.agents import catalog
 from sot_tui.agents.conversations import PastConversation
-from sot_tui.base.json_values import json_keys
 from sot_tui.base.records import Record
 from sot_tui.client.command import (
     READS,
@@ -20,12 +21,11 @@ NO_BASE = "no_base"
 """Values of `StartRowResult.cause`."""
 
 
-@json_keys(succeeded="good", message="sentence")
 class StartRowResult(CommandResult):
     """The result of starting a terminal: whether that worked (`succeeded`), a message for the user, and the details."""
 
-    succeeded: bool
-    message: str
+    succeeded: bool = field(name="good")
+    message: str = field(name="sentence")
     row: str = ""
     """The id of the new row."""
     code: str = ""
@@ -59,11 +59,10 @@ class StartRowResult(CommandResult):
         return cls(succeeded=False, message=reason)
 
 
-@json_keys(caller_pid="asker")
 class UsesCallerEnvironment(Record, kw_only=True):
     """Mixin for commands whose result depends on the environment of the dashboard that sends them."""
 
-    caller_pid: int = 0
+    caller_pid: int = field(default=0, name="asker")
     """That dashboard's pid, filled in by the control socket; 0 if it hosts the engine itself."""
 
 
@@ -136,12 +135,11 @@ class ResumeRow(
     """The `ResumeCommandLine.obstacle` that the user has seen, if they ask for this. Any other holds the agent."""
 
 
-@json_keys(error="fault")
 class ResumeCommandLine(CommandResult):
     """The command line that would restart a stopped agent, for display to the user."""
 
     text: str
-    error: str = ""
+    error: str = field(default="", name="fault")
     """Why the command cannot be run; empty if it can."""
     obstacle: str = ""
     """How the agent's environment would differ from the one that it had."""

@@ -104,7 +104,7 @@ def _describe_registry_lock_change(before: Fleet, after: Fleet) -> EventLogLineC
     if current.is_stuck and (not previous.is_stuck or previous.record != current.record):
         who = f" by {current.holder}" if current.holder else ""
         age = format_age(current.held_seconds(current.inspected_at))
-        verdict = current.verdict or current.phase.value
+        verdict = current.verdict or current.phase.description
         return EventLogLineContent(
             EventTopic.LOCK, f"the registry lock is {current.status_label} for {age}{who}: {verdict}", succeeded=False
         )

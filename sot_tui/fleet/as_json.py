@@ -194,7 +194,7 @@ def serialize_attention_item(need: AttentionItem) -> dict[str, Any]:
 
 def _serialize_mail(mail: InboxSummary) -> dict[str, Any]:
     is_counted = mail.count_status is MailCountStatus.COUNTED
-    problem = None if is_counted else mail.count_status.value
+    problem = None if is_counted else mail.count_status.description
     return {
         "counted": is_counted,
         "unread": mail.unread if is_counted else None,
@@ -207,7 +207,7 @@ def _serialize_mail(mail: InboxSummary) -> dict[str, Any]:
 def _serialize_registry_lock(lock: RegistryLockState, now: float) -> dict[str, Any]:
     has_age = lock.phase not in {RegistryLockPhase.FREE, RegistryLockPhase.UNKNOWN}
     return {
-        "state": lock.phase.value,
+        "state": lock.phase.description,
         "record": lock.record or None,
         "holder": lock.holder or None,
         "age_s": int(lock.held_seconds(now)) if has_age else None,

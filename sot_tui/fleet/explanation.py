@@ -267,4 +267,4 @@ def _describe_mail(mail: InboxSummary, *, ended: bool) -> str:
         return f"{text} · {mail.waiting} listed, not opened yet" if mail.waiting else text
     if mail.count_status is MailCountStatus.FAULT:
         return f"could not be counted: {mail.error}"
-    return str(mail.count_status.value)
+    return mail.count_status.description

@@ -3,8 +3,9 @@
 from collections.abc import Iterable, Mapping
 from enum import Enum
 
+from msgspec import field
+
 from sot_tui.agents.sessions.turn_mark import TurnMark
-from sot_tui.base.json_values import json_keys, none_as_zero
 from sot_tui.base.records import Record
 from sot_tui.git.checks.results import WorkCheck
 
@@ -19,18 +20,17 @@ class MergeState(Enum):
     RUNNING = "running"
     MERGED = "merged"
     FAILED = "failed"
-    HANDED_BACK = "handed back"
+    HANDED_BACK = "handed_back"
     """The merge failed, and the user has asked the agent to fix that."""
     CANCELLED = "cancelled"
     UNDONE = "undone"
 
 
-@json_keys(agent_id="agent")
 class MergeQueueEntry(Record):
     """One entry of the merge queue. Its names and text are untrusted."""
 
     id: str
-    agent_id: str
+    agent_id: str = field(name="agent")
     """The agent's id. The agent may be gone, so `name` is kept too."""
     name: str
     branch: str
@@ -78,8 +78,6 @@ class MergeQueueEntry(Record):
         return self.is_pending or self.state is MergeState.FAILED
 
 
-@json_keys(started_at="started")
-@none_as_zero("started_at")
 class MergedTask(Record):
     """A checked agent that was removed after its work was merged. Its text is untrusted."""
 
@@ -87,7 +85,7 @@ class MergedTask(Record):
     kind: str
     folder: str
     check: WorkCheck
-    started_at: float | None
+    started_at: float | None = field(name="started")
     """When its terminal started; None if it had none."""
     commit: str = ""
     """The commit that the merge moved its target to."""
@@ -96,6 +94,8 @@ class MergedTask(Record):
     account: str = ""
     """`conversation` and `account` are as in `Session`. They let the agent be resumed if the merge is undone."""
     task_id: str = ""
+
+    NONE_AS_ZERO = ("started_at",)
 
 
 def is_below_later_landing(merge: MergeQueueEntry, merges: Iterable[MergeQueueEntry]) -> bool:

@@ -3,8 +3,9 @@
 from collections.abc import Mapping
 from typing import Any
 
+from msgspec import field
+
 from sot_tui.base.json_file import StateFile
-from sot_tui.base.json_values import json_keys, none_as_zero
 from sot_tui.base.records import Record
 from sot_tui.fleet.planned.conditions import NOW, StartCondition
 from sot_tui.fleet.values.prompts import Continuation, PromptQueue, QueuedPrompt, SentPrompt
@@ -16,7 +17,6 @@ INTERRUPTED = "interrupted"
 """The values of `StoredPromptQueue.hold`."""
 
 
-@none_as_zero("attempted_at")
 class StoredPrompt(Record):
     """One queued prompt as stored on disk, with the state of its delivery."""
 
@@ -41,8 +41,9 @@ class StoredPrompt(Record):
     attempted_at: float | None = None
     """When `attempt` began. In the agent's log, only its time tells a prompt from an earlier one with the same text."""
 
+    NONE_AS_ZERO = ("attempted_at",)
 
-@json_keys(pause_reason="paused", stuck_reason="stuck")
+
 class StoredPromptQueue(Record):
     """One agent's prompt queue, as stored on disk."""
 
@@ -55,9 +56,9 @@ class StoredPromptQueue(Record):
     """The stopped turn that the user has acknowledged, which no longer pauses the queue. None before the first poll."""
     hold: str = ""
     """The cause of a pause that only the user can end."""
-    pause_reason: str = ""
+    pause_reason: str = field(default="", name="paused")
     """The displayed reason for the pause, whether it comes from `hold` or from a stopped turn."""
-    stuck_reason: str = ""
+    stuck_reason: str = field(default="", name="stuck")
     """What keeps the next prompt from the agent until the user acts, without a pause. `sot-tui list` reads it here."""
     awaits_typing: bool = False
     """After Esc, the next prompt cannot be sent until the user has acted in the agent's terminal."""

@@ -5,7 +5,6 @@ the repository may be on a disk that is mounted much later. So one step copies h
 """
 
 from collections.abc import Mapping
-from typing import NamedTuple
 
 from sot_tui.base import paths
 from sot_tui.base.records import Record
@@ -49,7 +48,7 @@ class AwaitedWorktree(Record):
     seen_at: float = 0.0
 
 
-class UnrecordedTasks(NamedTuple):
+class UnrecordedTasks(Record):
     """What the home knows of one project. The file has these by the project's folder, or else by its git folder."""
 
     planned: tuple[PlannedRun, ...] = ()

@@ -223,7 +223,7 @@ def _build_registry_lock_entry(lock: RegistryLockState, now: float) -> LockListE
     """Describe the registry lock. Only a lock that is neither free nor unknown has an age, a proof and a next step."""
     if lock.phase in {RegistryLockPhase.FREE, RegistryLockPhase.UNKNOWN}:
         free = lock.phase is RegistryLockPhase.FREE
-        holder_text = "nobody" if free else lock.phase.value
+        holder_text = "nobody" if free else lock.phase.description
         return LockListEntry(
             symbol="●" if free else "·",
             symbol_style="done" if free else "dim",
@@ -233,7 +233,7 @@ def _build_registry_lock_entry(lock: RegistryLockState, now: float) -> LockListE
             waiters="",
             detail=(("holder", holder_text),),
         )
-    holder = lock.holder or lock.phase.value
+    holder = lock.holder or lock.phase.description
     age = format_age(lock.held_seconds(now))
     detail = (
         ("holder", holder),

@@ -30,7 +30,7 @@ def warn_of_copy(server: Server, branch: ProjectBranch, files: CopiedFiles, surv
     usual = guards.read_own_guards(branch.project)
     yield from compare_projects(usual, survey.guards.foresee_night(usual), name)
     lacking = secrets.find_lacking_secrets(server.home, files, survey)
-    if any(lacking):
+    if not lacking.is_empty:
         yield _warn_of_secrets(name, lacking, survey)
     if not lacking.has_phone:
         yield from _warn_of_phone(server, survey)
@@ -54,7 +54,7 @@ def list_weaker_guards(server: Server, link: Link) -> list[str]:
         in_copy = in_copy.replace(settings=tuple({**dict(in_copy.settings), "check": survey.offer.check}.items()))
     weaker = compare_projects(guards.read_own_guards(link.project), in_copy, server.name)
     problems = [warning.problem for warning in weaker]
-    lacking = secrets.find_lacking_secrets(server.home, files, survey)._replace(has_phone=False)
+    lacking = secrets.find_lacking_secrets(server.home, files, survey).replace(has_phone=False)
     if lacking.files:
         problems.append(guard_warnings.describe_lacking_files(server.name, _name_secrets(lacking, survey)))
     return problems
@@ -62,7 +62,7 @@ def list_weaker_guards(server: Server, link: Link) -> list[str]:
 
 def _name_secrets(lacking: Secrets, survey: Survey) -> str:
     names = tuple(f"your latest {name}" if name in survey.files else name for name in lacking.files)
-    return lacking._replace(files=names).describe()
+    return lacking.replace(files=names).describe()
 
 
 def _warn_of_secrets(machine: str, lacking: Secrets, survey: Survey) -> PlanWarning:

@@ -102,7 +102,7 @@ def send_secrets(server: Server, link: Link, agreed: Secrets) -> str:
 
     Raises SotError or OSError.
     """
-    if any(agreed):
+    if not agreed.is_empty:
         target = push_settings.read_push_target(server.home, os.environ) if agreed.has_phone else None
         files = _read_files(link.project, agreed.files)
         server.run("save_secrets", folder=link.copy, files=files, phone=target.url if target else "")
@@ -111,7 +111,7 @@ def send_secrets(server: Server, link: Link, agreed: Secrets) -> str:
         server.home, copied, server.survey(SurveyQuestion(link.copy, files=copied.sendable))
     )
     links.update_link(os.environ, link, lambda stored: stored.replace(declined_secrets=declined))
-    return f"Sent {agreed.describe()} to {server.name}" if any(agreed) else ""
+    return "" if agreed.is_empty else f"Sent {agreed.describe()} to {server.name}"
 
 
 def take_back_secrets(server: Server) -> tuple[tuple[str, ...], tuple[str, ...]]:
@@ -131,7 +131,7 @@ def take_back_secrets(server: Server) -> tuple[tuple[str, ...], tuple[str, ...]]
             if offered := _describe_offered_secrets(server.home, link):
                 remaining.append(f"{offered}, for {link.copy}: {describe_error(error)}")
             continue
-        if any(answer.removed):
+        if not answer.removed.is_empty:
             removed.append(f"{answer.removed.describe()}, from {link.copy} and its worktrees")
         remaining += answer.kept
         has_phone = answer.keeps_phone

@@ -7,10 +7,11 @@ from contextlib import suppress
 from typing import Any
 lazy import mmap
 
+from msgspec import field
+
 from sot_tui.agents.report import NO_REPORT, TEXT_LIMIT, StatusReport
 from sot_tui.agents.sessions.usage import NO_USAGE, SessionUsage
 from sot_tui.base import clock
-from sot_tui.base.json_values import json_keys
 from sot_tui.base.records import Record
 lazy from sot_tui.base.disk import Disk
 
@@ -47,7 +48,6 @@ class AsyncQuestion(Record):
     options: tuple[str, ...] = ()
 
 
-@json_keys(channel="door")
 class Session(Record):
     """An agent's open conversation, with its status and the terminal in which it runs."""
 
@@ -68,7 +68,7 @@ class Session(Record):
     """The tmux pane id, if it runs in tmux."""
     row: str = ""
     """The id of the row in which it runs."""
-    channel: str = ""
+    channel: str = field(default="", name="door")
     """How to notify the session of a message while it is idle: one of the `BY_` constants, or empty if we cannot."""
     maybe_left: bool = False
     """Whether the user may have left this Codex thread. Codex keeps a thread open for a while after that."""

@@ -1,5 +1,6 @@
 """Validates data from another machine's daemon, and removes the parts that are unsafe for this dashboard to use."""
 
+from collections.abc import Mapping
 from typing import Any
 
 from msgspec.structs import astuple
@@ -23,7 +24,7 @@ def restrict_remote_fleet(before: Fleet, fleet: Fleet) -> Fleet:
 
     Sessions' tmux panes and attach commands are dropped, because they would be opened or run on this machine.
     """
-    if any(len(part) > ENTRIES_LIMIT for part in astuple(fleet) if isinstance(part, frozendict | tuple)):
+    if any(len(part) > ENTRIES_LIMIT for part in astuple(fleet) if isinstance(part, Mapping | tuple)):
         raise ValueError(f"it lists more than {ENTRIES_LIMIT} entries")
     if fleet.sessions is not before.sessions:
         sessions = {key: _drop_local_parts(session) for key, session in fleet.sessions.items()}

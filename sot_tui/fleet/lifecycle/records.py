@@ -1,6 +1,7 @@
 """What the engine stores about a task for its life cycle, as the fleet carries it."""
 
-from sot_tui.base.json_values import json_keys, none_as_zero
+from msgspec import field
+
 from sot_tui.base.records import Record
 lazy from sot_tui.fleet.planned.values import PlannedTask
 
@@ -10,8 +11,6 @@ def identify_list(task: PlannedTask) -> str:
     return f"{task.planned_at!r}:{task.project}"
 
 
-@json_keys(run_started_at="run_started")
-@none_as_zero("run_started_at", "planned_at")
 class StartedTask(Record):
     """The planned task that an agent was started for. It is a part of `tui/tasks.json`."""
 
@@ -19,7 +18,7 @@ class StartedTask(Record):
     list_id: str = ""
     is_looked_after: bool = False
     """The task has had no result yet, so the engine gets it going again after a reboot or a kill."""
-    run_started_at: float | None = None
+    run_started_at: float | None = field(default=None, name="run_started")
     """The start time of the agent process that was last given the work."""
     prompt_id: str = ""
     """The ids of the prompts that the engine sends for it begin with this."""
@@ -28,6 +27,8 @@ class StartedTask(Record):
     """The addresses to which the agent may not write until its next prompt."""
     weaker_guards: tuple[str, ...] = ()
     """What has guarded its agent less than usual, as sentences."""
+
+    NONE_AS_ZERO = ("run_started_at", "planned_at")
 
 
 class MissingFolder(Record):

@@ -1,8 +1,9 @@
 """The planned tasks on disk: `tui/tasks.json`. The engine writes it; commands only read it."""
 
+from msgspec import field
+
 from sot_tui.agents.sessions.turn_mark import TurnMark
 from sot_tui.base.json_file import StateFile
-from sot_tui.base.json_values import json_keys, none_as_zero
 from sot_tui.base.records import Record
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.lifecycle.records import StartedTask, identify_list
@@ -36,8 +37,6 @@ class KeptEnvironment(Record):
     """For each name, a few digits by which its value is recognized."""
 
 
-@json_keys(run_started_at="run_started", worked_secs="worked")
-@none_as_zero("run_started_at")
 class StoredTask(Record):
     """A planned task, with all that the engine needs to start it, or to pick it up again after a restart."""
 
@@ -49,7 +48,7 @@ class StoredTask(Record):
     row: str = ""
     verdict: ConditionVerdict = ConditionVerdict()
     """The verdict on the task's start condition at the time when it started."""
-    run_started_at: float | None = None
+    run_started_at: float | None = field(default=None, name="run_started")
     """The start time of the agent process that was last given the work."""
     restarts: int = 0
     keys: tuple[str, ...] = ()
@@ -64,7 +63,7 @@ class StoredTask(Record):
     environment: KeptEnvironment = KeptEnvironment()
     lacks: str = ""
     """What the task's environment lacked when it was held. If the user starts it all the same, this is no obstacle."""
-    worked_secs: float = 0.0
+    worked_secs: float = field(default=0.0, name="worked")
     """The seconds that count towards its time limit."""
     was_entered: bool = False
     """The user has entered its terminal, so its agent is left running."""
@@ -80,6 +79,8 @@ class StoredTask(Record):
     """The agent and mode that it tries, if it is only a trial (`engine/planned/trials/agents.py`)."""
     weaker_guards: tuple[str, ...] = ()
     """As in `TaskAgent`."""
+
+    NONE_AS_ZERO = ("run_started_at",)
 
     def give_to(self, agent: TaskAgent, other: TaskAgent | None = None) -> StoredTask:
         task = self.task.replace(

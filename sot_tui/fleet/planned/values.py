@@ -3,9 +3,10 @@
 import os
 from collections.abc import Sequence
 
+from msgspec import field
+
 from sot_tui.base.clock import format_duration
 from sot_tui.base.errors import RefusedError, UsageError
-from sot_tui.base.json_values import json_keys, none_as_zero
 from sot_tui.base.program import shell_quote
 from sot_tui.base.records import Record
 from sot_tui.base.user_input import parse_seconds
@@ -22,8 +23,6 @@ STARTING_NOTE = "starting"
 FIRST_START_NOTE = "waits for the first task's agent to start"
 
 
-@json_keys(wants_review="review", max_tries="tries", time_limit_secs="time_limit")
-@none_as_zero("held_since")
 class PlannedTask(Record):
     """A task that has no agent and no worktree yet."""
 
@@ -40,8 +39,8 @@ class PlannedTask(Record):
     account: str = ""
     arguments: tuple[str, ...] = ()
     base: str = ""
-    max_tries: int = 0
-    wants_review: bool = False
+    max_tries: int = field(default=0, name="tries")
+    wants_review: bool = field(default=False, name="review")
     name: str = ""
     """The user's own name for it."""
     position: int = 0
@@ -54,12 +53,14 @@ class PlannedTask(Record):
     """Since when the task has needed the user; None if it does not."""
     list_title: str = ""
     """The task's heading, bold lead or first line in the user's list. Its agent keeps it, as `RowSnapshot.title`."""
-    time_limit_secs: int = 0
+    time_limit_secs: int = field(default=0, name="time_limit")
     """The seconds that the task may work before it is stopped; 0 for no limit."""
     other_agent: str = ""
     """The agent that takes it if its own cannot, as at a usage limit."""
     allowed_check: str | None = None
     """The project's check as it was when the user allowed the agent to run it without asking."""
+
+    NONE_AS_ZERO = ("held_since",)
 
     @property
     def has_worktree(self) -> bool:

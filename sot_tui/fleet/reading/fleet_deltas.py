@@ -10,7 +10,7 @@ A pushed delta has only the changed fields of a record, under the key `patch`.
 from collections.abc import Mapping
 from typing import Any
 
-from msgspec.structs import astuple
+from msgspec.structs import astuple, fields
 
 from sot_tui.base import json_values
 from sot_tui.base.records import Record
@@ -27,29 +27,32 @@ def compute_fleet_delta(old: Fleet, newer: Fleet, *, by_field: bool = False) -> 
     With `by_field`, a changed record is reduced to its changed fields, under the key `patch`.
     """
     result: dict[str, Any] = {}
-    for field, before, after in zip(json_values.list_json_fields(Fleet), astuple(old), astuple(newer), strict=True):
+    for key, before, after in zip(Fleet.__struct_encode_fields__, astuple(old), astuple(newer), strict=True):
         if isinstance(before, Mapping) and isinstance(after, Mapping):
             change = _compute_mapping_delta(before, after, by_field=by_field)
             if change:
-                result[field.key] = change
+                result[key] = change
         elif _values_differ(before, after):
             if by_field and isinstance(before, Record) and isinstance(after, Record):
-                result.setdefault("patch", {})[field.key] = _encode_changed_fields(before, after)
+                result.setdefault("patch", {})[key] = _encode_changed_fields(before, after)
             else:
-                result[field.key] = field.encode(after)
+                result[key] = json_values.encode_value(after)
     return result
 
 
 def _encode_changed_fields(before: Any, after: Any) -> dict[str, Any]:
-    pairs = zip(json_values.list_json_fields(after.__class__), astuple(before), astuple(after), strict=True)
-    return {field.key: field.encode(new) for field, old, new in pairs if _values_differ(old, new)}
+    encoded = json_values.encode_value(after)
+    parts = zip(after.__struct_encode_fields__, astuple(before), astuple(after), strict=True)
+    return {key: encoded[key] for key, old, new in parts if _values_differ(old, new)}
 
 
 def _apply_record_patch(before: Any, patch: Any) -> Any:
     if not isinstance(before, Record) or not isinstance(patch, dict):
         raise json_values.JsonDecodingError("it is no change of a record")
-    fields = [field for field in json_values.list_json_fields(before.__class__) if field.key in patch]
-    return before.replace(**{field.name: field.decode(patch[field.key], lenient=True) for field in fields})
+    patched = json_values.decode_stored(type(before), json_values.encode_value(before) | patch)
+    # The other fields keep their objects, since caches compare those by identity.
+    names = zip(before.__struct_fields__, before.__struct_encode_fields__, strict=True)
+    return before.replace(**{name: getattr(patched, name) for name, key in names if key in patch})
 
 
 def _get_record_patches(delta: dict[str, Any]) -> dict[str, Any]:
@@ -69,7 +72,7 @@ def _compute_mapping_delta(before: Mapping[str, Any], after: Mapping[str, Any], 
     if patched:
         delta["patch"] = {key: _encode_changed_fields(before[key], put.pop(key)) for key in patched}
     if put:
-        delta["put"] = {key: json_values.encode_value(value) for key, value in put.items()}
+        delta["put"] = json_values.encode_value(put)
     if gone:
         delta["gone"] = gone
     # The receiver appends new keys to those that it keeps, so the order is sent only if it differs from that.
@@ -92,14 +95,14 @@ def apply_fleet_delta(old: Fleet, delta: Any) -> Fleet:
         raise json_values.JsonDecodingError("it is no change of a fleet")
     patches = _get_record_patches(delta)
     new: dict[str, Any] = {}
-    for field, before in zip(json_values.list_json_fields(Fleet), astuple(old), strict=True):
-        if field.key in delta:
+    for field, before in zip(fields(Fleet), astuple(old), strict=True):
+        if field.encode_name in delta:
             if isinstance(before, Mapping):
-                new[field.name] = _apply_mapping_delta(field.json_type, before, delta[field.key])
+                new[field.name] = _apply_mapping_delta(field.type, before, delta[field.encode_name])
             else:
-                new[field.name] = field.decode(delta[field.key], lenient=True)
-        if field.key in patches:
-            new[field.name] = _apply_record_patch(before, patches[field.key])
+                new[field.name] = json_values.decode_stored(field.type, delta[field.encode_name])
+        if field.encode_name in patches:
+            new[field.name] = _apply_record_patch(before, patches[field.encode_name])
     return old.replace(**new)
 
 

@@ -1,21 +1,21 @@
 """What the engine records about each agent's last turn."""
 
-from enum import Enum, auto
+from enum import Enum
+
+from msgspec import field
 
 from sot_tui.agents.sessions.turn_mark import TurnMark
-from sot_tui.base.json_values import json_keys
 from sot_tui.base.records import Record
 
 
 class TurnState(Enum):
-    RUNNING = auto()
-    FINISHED = auto()
+    RUNNING = "running"
+    FINISHED = "finished"
     """It has ended normally."""
-    STOPPED = auto()
+    STOPPED = "stopped"
     """It has ended in any other way, or the agent has had no turn."""
 
 
-@json_keys(run_started_at="run_started")
 class AgentTurn(Record):
     """An agent's last turn. Its times only identify things, and are compared for equality."""
 
@@ -25,7 +25,7 @@ class AgentTurn(Record):
     """`Session.turn_started`; None if the turn is known only from status reports."""
     answered_at: float | None = None
     """`Session.answered_at`, once the log has shown its answer."""
-    run_started_at: float | None = None
+    run_started_at: float | None = field(default=None, name="run_started")
     """`RowSnapshot.run_stamp` of the process in which it was found finished."""
     began_after: int | None = None
     """The number of the machine's last turn that had ended when this one began."""

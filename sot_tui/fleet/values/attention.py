@@ -1,6 +1,5 @@
 """What the user has put off or has missed: snoozes and absences."""
 
-from sot_tui.base.json_values import none_as_zero
 from sot_tui.base.records import Record
 
 
@@ -15,12 +14,13 @@ class AgentStateWhenSnoozed(Record):
     """The timestamp of the oldest unread message, so that the same number of new messages ends the snooze."""
 
 
-@none_as_zero("since", "until")
 class Absence(Record):
     """A time in which the user was away. `since` is None if no absence is known, and `until` while it lasts."""
 
     since: float | None = None
     until: float | None = None
+
+    NONE_AS_ZERO = ("since", "until")
 
     def began_by(self, moment: float | None) -> bool:
         """Return whether it had begun at that time, which may have been stored in whole seconds."""

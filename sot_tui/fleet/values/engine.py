@@ -2,16 +2,16 @@
 
 from enum import Enum
 
-from sot_tui.base.json_values import json_keys
+from msgspec import field
+
 from sot_tui.base.records import Record
 
 
-@json_keys(message="sentence", service="duty")
 class ServiceFailure(Record):
     """An ongoing failure of one of the engine's services."""
 
-    service: str
-    message: str
+    service: str = field(name="duty")
+    message: str = field(name="sentence")
     since: float
 
 
@@ -22,5 +22,5 @@ class EngineRole(Enum):
     """Runs the services: sends the operator's heartbeat, polls, files messages and clears flags."""
     VIEWER = "viewer"
     """Only reads while another dashboard runs the services, and takes over when that one exits."""
-    READ_ONLY = "read-only"
+    READ_ONLY = "read_only"
     """Only reads, and never takes over."""

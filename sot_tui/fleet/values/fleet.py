@@ -2,10 +2,11 @@
 
 from collections.abc import Iterable, Mapping
 
+from msgspec import field
+
 from sot_tui.agents.sessions.handle_links import HandleSessionLink
 from sot_tui.agents.sessions.session import Session
 from sot_tui.base.clock import is_last_seen_recent
-from sot_tui.base.json_values import json_keys
 from sot_tui.base.records import Record
 from sot_tui.comm.registry import LIVE_SECS
 from sot_tui.fleet.lifecycle.records import MissingFolder, StartedTask
@@ -30,20 +31,6 @@ from sot_tui.git.pulls.values import PullRequestStatus
 from sot_tui.git.status import GitStatus
 
 
-@json_keys(
-    role="stance",
-    read_only_reason="stance_why",
-    mail_notice_failures="unwoken",
-    last_lock_removal="lock_cleared",
-    service_failures="faults",
-    snoozes="aside",
-    event_count="events",
-    registry_entries="agents",
-    planned_tasks="planned",
-    allowed_request_ids="allowed",
-    session_links="links",
-    is_away="away",
-)
 class Fleet(Record):
     """An immutable snapshot of everything the dashboard shows. `engine.fleet_events` builds each new revision."""
 
@@ -54,37 +41,37 @@ class Fleet(Record):
     operator: str = ""
     """The user's own handle; empty if they have none."""
     revision: int = 0
-    registry_entries: Mapping[str, RegistryEntry] = frozendict()
+    registry_entries: Mapping[str, RegistryEntry] = field(default=frozendict(), name="agents")
     """The entries from the last successful registry read, sorted by handle."""
     mail: Mapping[str, InboxSummary] = frozendict()
     registry: RegistryReadResult = RegistryReadResult()
     lock: RegistryLockState = RegistryLockState()
-    service_failures: tuple[ServiceFailure, ...] = ()
+    service_failures: tuple[ServiceFailure, ...] = field(default=(), name="faults")
     live_secs: float = LIVE_SECS
     doubt_secs: float = DOUBT_SECS
-    snoozes: Mapping[str, AgentStateWhenSnoozed] = frozendict()
+    snoozes: Mapping[str, AgentStateWhenSnoozed] = field(default=frozendict(), name="aside")
     """The snoozes, by handle. Each applies only while the agent's state and mail are unchanged."""
-    role: EngineRole = EngineRole.HOST
-    read_only_reason: str = ""
+    role: EngineRole = field(default=EngineRole.HOST, name="stance")
+    read_only_reason: str = field(default="", name="stance_why")
     """Why this engine does not write, in one sentence; empty for the host."""
     waiting_for: str = ""
     """Set by a window while its engine does not answer, so all else may be old. It says what the window waits for."""
-    event_count: int = 0
+    event_count: int = field(default=0, name="events")
     rows: Mapping[str, RowSnapshot] = frozendict()
     """The local daemon's terminals by id, sorted by slug. The protocol calls a terminal a row."""
-    mail_notice_failures: Mapping[str, MailNoticeFailure] = frozendict()
+    mail_notice_failures: Mapping[str, MailNoticeFailure] = field(default=frozendict(), name="unwoken")
     """Why an agent has not been told of its unread mail, by handle."""
     stalled_mail: Mapping[str, MailNoticeFailure] = frozendict()
     """Why an idle agent will not get its unread mail unless the user acts, by handle."""
     sessions: Mapping[str, Session] = frozendict()
     """The sessions discovered on this machine, by the id of the agent that each belongs to."""
-    session_links: Mapping[str, HandleSessionLink] = frozendict()
+    session_links: Mapping[str, HandleSessionLink] = field(default=frozendict(), name="links")
     """The session and process linked to each handle."""
     requests: Mapping[str, PendingAgentRequest] = frozendict()
     """Pending requests by id, oldest first."""
-    is_away: bool = False
+    is_away: bool = field(default=False, name="away")
     """Away mode is on, so hooks that hide their dialog wait for an answer from the dashboard."""
-    last_lock_removal: RegistryLockRemoval | None = None
+    last_lock_removal: RegistryLockRemoval | None = field(default=None, name="lock_cleared")
     """Who cleared the last dead lock that this engine saw."""
     queues: Mapping[str, PromptQueue] = frozendict()
     """The non-empty prompt queues, by `AgentView.queue_key`."""
@@ -98,7 +85,7 @@ class Fleet(Record):
     """The user's home folder on this machine, which `~` stands for; empty if unknown."""
     address_host: str = ""
     """The host name that ends this machine's generated addresses. Unlike `host`, it ignores `SOT_SELF_HOST`."""
-    planned_tasks: Mapping[str, PlannedTask] = frozendict()
+    planned_tasks: Mapping[str, PlannedTask] = field(default=frozendict(), name="planned")
     """The tasks that wait to start, by id."""
     checks: Mapping[str, WorkCheck] = frozendict()
     """The checks by `AgentView.id`. One may be from an earlier turn, so read it with `get_current_check`."""
@@ -109,7 +96,7 @@ class Fleet(Record):
     absence: Absence = Absence()
     merged_tasks: Mapping[str, MergedTask] = frozendict()
     """The tasks that were merged and removed, by the id that their agent had."""
-    allowed_request_ids: tuple[str, ...] = ()
+    allowed_request_ids: tuple[str, ...] = field(default=(), name="allowed")
     """The ids of the requests that the user has allowed, and whose agents wait for a place."""
     started_tasks: Mapping[str, StartedTask] = frozendict()
     """The planned tasks that have an agent, by that agent's id."""

@@ -2,7 +2,8 @@
 
 from enum import Enum
 
-from sot_tui.base.json_values import json_keys
+from msgspec import field
+
 from sot_tui.base.records import Record
 from sot_tui.fleet.values.requests import PendingAgentRequest
 
@@ -13,10 +14,21 @@ MAIL_SECS = 60.0
 class MailCountStatus(Enum):
     """Whether counting an inbox's unread mail succeeded."""
 
-    UNKNOWN = "not counted yet"
+    UNKNOWN = "unknown"
     COUNTED = "counted"
-    BUSY = "the inbox is being written"
-    FAULT = "could not be counted"
+    BUSY = "busy"
+    FAULT = "fault"
+
+    @property
+    def description(self) -> str:
+        return _MAIL_COUNT_STATUS_WORDS.get(self, self.value)
+
+
+_MAIL_COUNT_STATUS_WORDS = {
+    MailCountStatus.UNKNOWN: "not counted yet",
+    MailCountStatus.BUSY: "the inbox is being written",
+    MailCountStatus.FAULT: "could not be counted",
+}
 
 
 class PeerQuestion(Record):
@@ -33,19 +45,18 @@ class PeerQuestion(Record):
         return self.since >= int(prompted_at)  # the time of a message has whole seconds
 
 
-@json_keys(count_status="trust", error="words")
 class InboxSummary(Record):
     """The message counts and open questions of one inbox.
 
     `count_status` says whether the last count succeeded, and so whether the numbers are current.
     """
 
-    count_status: MailCountStatus = MailCountStatus.UNKNOWN
+    count_status: MailCountStatus = field(default=MailCountStatus.UNKNOWN, name="trust")
     unread: int = 0
     """Lines past the cursor that are addressed to the handle by someone else; the last good number when not COUNTED."""
     oldest: str = ""
     """The sender's timestamp on the oldest unread message; empty if none or unknown."""
-    error: str = ""
+    error: str = field(default="", name="words")
     """Why counting failed; empty otherwise."""
     total: int = 0
     """Complete lines in the inbox, for any recipient; the last good number when not COUNTED."""

@@ -1,7 +1,8 @@
 """The prompts that wait to be sent to an agent."""
 
+from msgspec import field
+
 from sot_tui.agents.sessions.turn_mark import TurnMark
-from sot_tui.base.json_values import json_keys
 from sot_tui.base.records import Record
 from sot_tui.fleet.planned.conditions import NOW, StartCondition
 
@@ -20,14 +21,13 @@ class Continuation(Record):
     stopped_turn: TurnMark | None = None
 
 
-@json_keys(is_sending="sending")
 class QueuedPrompt(Record):
     """A prompt from the user that has not been delivered to its agent yet."""
 
     id: str
     text: str
     queued_at: float = 0.0
-    is_sending: bool = False
+    is_sending: bool = field(default=False, name="sending")
     """Delivery has begun, so it can no longer be changed."""
     when: StartCondition = NOW
     is_first_task: bool = False
@@ -45,16 +45,15 @@ class SentPrompt(Record):
         return self.sent_at <= now < self.expires_at
 
 
-@json_keys(stuck_agent_key="stuck_line", pause_reason="paused", wait_reason="waiting")
 class PromptQueue(Record):
     """The prompts queued for one agent, in delivery order."""
 
     prompts: tuple[QueuedPrompt, ...] = ()
-    pause_reason: str = ""
+    pause_reason: str = field(default="", name="paused")
     """Why nothing is sent until the user acts, such as "you pressed Esc"; empty if the queue runs."""
-    wait_reason: str = ""
+    wait_reason: str = field(default="", name="waiting")
     """What delays the next prompt although the agent is idle, such as a draft in its input box."""
-    stuck_agent_key: str = ""
+    stuck_agent_key: str = field(default="", name="stuck_line")
     """The agent's `wire_key` if a prompt could not be delivered and the user must act."""
     continuation: Continuation | None = None
     """Set if a "continue" is queued, and no pause holds it."""

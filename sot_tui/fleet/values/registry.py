@@ -2,12 +2,12 @@
 
 from enum import Enum
 
-from sot_tui.base.json_values import json_keys
+from msgspec import field
+
 from sot_tui.base.records import Record
 from sot_tui.fleet.values.states import State
 
 
-@json_keys(turn_started_by="by", is_done="done", is_malformed="malformed")
 class RegistryEntry(Record):
     """The displayed fields of one registry entry, which is one part of an `AgentView`. All strings are untrusted."""
 
@@ -27,14 +27,14 @@ class RegistryEntry(Record):
     summary: str = ""
     fact: str = ""
     """The fact that determined the state: `dialog`, `question`, `floor`, `waiting`, `done`, or empty."""
-    turn_started_by: str = ""
+    turn_started_by: str = field(default="", name="by")
     """Who started the running turn, `user` or `machine`; empty when none runs."""
-    is_done: bool = False
+    is_done: bool = field(default=False, name="done")
     """Whether the `is_done` fact is set, regardless of the state."""
     joined: str = ""
     last_seen: str = ""
     status_at: str = ""
-    is_malformed: bool = False
+    is_malformed: bool = field(default=False, name="malformed")
     """The registry's value for this handle is not a JSON object."""
     question: str | None = None
     """`question` and `waiting` are facts that outlast a turn, regardless of the state; None if unset."""
@@ -45,20 +45,19 @@ class RegistryEntry(Record):
 class RegistryReadStatus(Enum):
     """The outcome of the last attempt to read the registry."""
 
-    NOT_YET = "not read yet"
-    PRESENT = "read"
+    NOT_YET = "not_yet"
+    PRESENT = "present"
     UNREADABLE = "unreadable"
 
 
-@json_keys(status="reading", error="why")
 class RegistryReadResult(Record):
     """Whether the registry could be read, and its protocol version."""
 
-    status: RegistryReadStatus = RegistryReadStatus.NOT_YET
+    status: RegistryReadStatus = field(default=RegistryReadStatus.NOT_YET, name="reading")
     read_at: float | None = None
     """The time of the last successful read, from which the fleet's agents date."""
     missing: bool = False
-    error: str = ""
+    error: str = field(default="", name="why")
     """The read error; empty while reads succeed."""
     version: object = None
     """The registry's `protocol_version`, or None if it has none."""

@@ -2,7 +2,8 @@
 
 from enum import Enum
 
-from sot_tui.base.json_values import json_keys
+from msgspec import field
+
 from sot_tui.base.records import Record
 
 STUCK_LOCK_SECS = 2.0
@@ -12,16 +13,27 @@ STUCK_LOCK_SECS = 2.0
 class RegistryLockPhase(Enum):
     """The condition of the registry lock file."""
 
-    UNKNOWN = "not looked at yet"
+    UNKNOWN = "unknown"
     FREE = "free"
     HELD = "held"
     """The lock file identifies its holder."""
-    OLDER_VERSION = "held by an older version"
-    UNPARSABLE = "a record that names no holder"
-    UNREADABLE = "could not be read"
+    OLDER_VERSION = "older_version"
+    UNPARSABLE = "unparsable"
+    UNREADABLE = "unreadable"
+
+    @property
+    def description(self) -> str:
+        return _REGISTRY_LOCK_PHASE_WORDS.get(self, self.value)
 
 
-@json_keys(inspection_count="looks", inspected_at="looked_at")
+_REGISTRY_LOCK_PHASE_WORDS = {
+    RegistryLockPhase.UNKNOWN: "not looked at yet",
+    RegistryLockPhase.OLDER_VERSION: "held by an older version",
+    RegistryLockPhase.UNPARSABLE: "a record that names no holder",
+    RegistryLockPhase.UNREADABLE: "could not be read",
+}
+
+
 class RegistryLockState(Record):
     """The registry lock as last inspected. Inspecting neither takes the lock nor writes anything."""
 
@@ -38,11 +50,11 @@ class RegistryLockState(Record):
     """A description of the evidence that the holder is alive or dead."""
     recovery: str = ""
     """The next step, word for word as the FAILED line gives it; empty when the lock is free."""
-    inspection_count: int = 0
+    inspection_count: int = field(default=0, name="looks")
     """The number of consecutive inspections that found this same record."""
     first_mono: float = 0.0
     """The monotonic time of the first of those inspections."""
-    inspected_at: float = 0.0
+    inspected_at: float = field(default=0.0, name="looked_at")
 
     def held_seconds(self, now: float) -> float:
         return max(self.age_s, self.age_s + now - self.inspected_at)

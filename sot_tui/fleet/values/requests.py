@@ -1,6 +1,7 @@
 """The permission requests and questions that wait for the user, and the channels that answer them."""
 
-from sot_tui.base.json_values import json_keys
+from msgspec import field
+
 from sot_tui.base.records import Record
 
 HOOK = "hook"
@@ -15,14 +16,13 @@ NON_BLOCKING = frozenset({MAIL, PROMPT})
 """The agent can work on while such a question is open, and its input box is free."""
 
 
-@json_keys(channel="door", is_multi_select="several", free_text_meaning="words")
 class PendingAgentRequest(Record):
     """A permission request or question that awaits the user's answer. All strings except the id are untrusted."""
 
     id: str
     session: str
     """The session id; the row id for an on-screen dialog; the sender's handle for mail."""
-    channel: str
+    channel: str = field(name="door")
     """The channel through which the request is answered."""
     since: float
     kind: str
@@ -30,9 +30,9 @@ class PendingAgentRequest(Record):
     lines: tuple[str, ...]
     """The full text."""
     options: tuple[str, ...]
-    free_text_meaning: str = ""
+    free_text_meaning: str = field(default="", name="words")
     """The meaning of a free-text answer; empty if free text is not accepted."""
-    is_multi_select: bool = False
+    is_multi_select: bool = field(default=False, name="several")
     """More than one option may be chosen."""
     asker: str = ""
     """The sub-agent that asks; empty for the session itself."""

@@ -1,23 +1,12 @@
 """What is known of a terminal and of the program in it."""
 
+from msgspec import field
+
 from sot_tui.agents.report import NO_REPORT, StatusReport
 from sot_tui.agents.sessions.session import Session
-from sot_tui.base.json_values import json_keys, none_as_zero
 from sot_tui.base.records import Record
 
 
-@json_keys(
-    end_reason="ended",
-    start_error="error",
-    has_crashed="crashed",
-    foreground_program="running",
-    foreground_agent="runs",
-    interrupted_at="interrupted",
-    started_at="started",
-    task_first_line="task",
-    screen_report="screen",
-)
-@none_as_zero("since", "interrupted_at", "started_at")
 class RowSnapshot(Record):
     """A snapshot of one row (a terminal managed by the local daemon), for display."""
 
@@ -31,19 +20,19 @@ class RowSnapshot(Record):
     """The run's lifecycle phase, as named in the wire protocol."""
     handle: str = ""
     """Empty if the row has no handle."""
-    end_reason: str = ""
+    end_reason: str = field(default="", name="ended")
     """How the last run ended; empty while running."""
-    start_error: str = ""
+    start_error: str = field(default="", name="error")
     """Why the last start failed."""
-    has_crashed: bool = False
+    has_crashed: bool = field(default=False, name="crashed")
     """The run failed without having been asked to stop."""
     since: float | None = None
     """When the run ended, or when the `foreground_program` program started; None if unknown."""
-    foreground_program: str | None = None
+    foreground_program: str | None = field(default=None, name="running")
     """The foreground program's name if it is not an agent; empty for a shell at its prompt."""
     report: StatusReport = NO_REPORT
     """The status that the program has reported to the terminal."""
-    screen_report: StatusReport = NO_REPORT
+    screen_report: StatusReport = field(default=NO_REPORT, name="screen")
     """The status read from the screen: a dialog, or hints from an agent that sends no reports.
 
     Has no source until read.
@@ -54,13 +43,13 @@ class RowSnapshot(Record):
     """For a side shell, the id of its agent's row, or the folder of a session that has no row."""
     is_agent: bool = False
     """The row was started as an agent, not as a shell or command."""
-    foreground_agent: str = ""
+    foreground_agent: str = field(default="", name="runs")
     """The key of the foreground agent, even if the user started it from a shell; empty if there is none."""
-    interrupted_at: float | None = None
+    interrupted_at: float | None = field(default=None, name="interrupted")
     """The start time of a turn that was interrupted when the run ended; None if there is none."""
-    started_at: float | None = None
+    started_at: float | None = field(default=None, name="started")
     """When the program in the terminal was last started; None if unknown."""
-    task_first_line: str = ""
+    task_first_line: str = field(default="", name="task")
     """The first line of the task that it was started with."""
     title: str = ""
     """The user's own title for that task, if it came from a list."""
@@ -86,6 +75,8 @@ class RowSnapshot(Record):
     created_at: float | None = None
     is_held: bool = False
     """The agent waits for the user, because it would not get its environment back. `start_error` says why."""
+
+    NONE_AS_ZERO = ("since", "interrupted_at", "started_at")
 
     @property
     def run_stamp(self) -> float:

@@ -2,8 +2,9 @@
 
 from enum import Enum
 
+from msgspec import field
+
 from sot_tui.agents.sessions.turn_mark import TurnMark
-from sot_tui.base.json_values import json_keys, none_as_zero
 from sot_tui.base.plurals import pluralize
 from sot_tui.base.records import Record
 
@@ -103,19 +104,19 @@ class PassEvidence(Record):
         return self.search.changes if self.search else ()
 
 
-@json_keys(began_at="began", has_question="asks")
-@none_as_zero("began_at")
 class TurnEnd(Record):
     """How the checked turn ended. All text is untrusted."""
 
-    began_at: float | None = None
+    began_at: float | None = field(default=None, name="began")
     answer_end: str = ""
-    has_question: bool = False
+    has_question: bool = field(default=False, name="asks")
     hanging_command: str = ""
     answer: str = ""
     """The start of the agent's answer, as in `Session.answer`."""
     prompted_at: float | None = None
     """Identifies the last prompt, as in `Session.prompted_at`."""
+
+    NONE_AS_ZERO = ("began_at",)
 
 
 class WorkDoubts(Record):
@@ -136,22 +137,14 @@ class WorkDoubts(Record):
     """The first few of the check's scripts and settings from which the work has taken something away."""
 
 
-@json_keys(
-    project_has_no_check="project_has_none",
-    max_tries="tries",
-    updated_at="at",
-    turn_stamp="turn",
-    turn_ended_at="finished_at",
-)
-@none_as_zero("updated_at", "turn_ended_at")
 class WorkCheck(Record):
     """The check of one agent's work. All text is untrusted."""
 
     state: CheckState = CheckState.AFTER_TURN
     summary: str = ""
     """One line: what failed, or why the check did not run."""
-    updated_at: float | None = None
-    turn_stamp: float = 0.0
+    updated_at: float | None = field(default=None, name="at")
+    turn_stamp: float = field(default=0.0, name="turn")
     """The stamp of the turn whose work was checked; 0 if unknown."""
     branch: str = ""
     base: str = ""
@@ -162,13 +155,13 @@ class WorkCheck(Record):
     changed_tests: tuple[str, ...] = ()
     """The first few of the base's tests, and files of the check itself, that the work changes or deletes."""
     attempt: int = 1
-    max_tries: int = 0
+    max_tries: int = field(default=0, name="tries")
     """How many attempts the user allowed, counting the first."""
     will_retry: bool = False
     """The failure is on its way to the agent."""
     has_tries_left: bool = False
     """The tries have not yet ended with a pass, with their last failure or by the user's wish."""
-    turn_ended_at: float | None = None
+    turn_ended_at: float | None = field(default=None, name="finished_at")
     """When the turn ended. It stays if the same turn is checked again."""
     merge_order: float = 0.0
     """Like `turn_ended_at`, but later than that of the work that it is stacked on."""
@@ -176,7 +169,7 @@ class WorkCheck(Record):
     """The most that the agent has reported for its conversation, in dollars."""
     conflicts: tuple[str, ...] | None = None
     """The first few files in which the work conflicts with its base; None if that is not known."""
-    project_has_no_check: bool = False
+    project_has_no_check: bool = field(default=False, name="project_has_none")
     """The state is `NOT_RUN` because the project has no check, or one that runs no tests."""
     evidence: PassEvidence = PassEvidence()
     turn_end: TurnEnd = TurnEnd()
@@ -192,6 +185,8 @@ class WorkCheck(Record):
     turn_number: int | None = None
     answer_turn_number: int | None = None
     """The numbers of the turns at `turn_stamp` and at `turn_ended_at`. They differ only if `is_kept`."""
+
+    NONE_AS_ZERO = ("updated_at", "turn_ended_at")
 
     @property
     def turn_mark(self) -> TurnMark:

@@ -2,7 +2,8 @@
 
 from collections.abc import Sequence
 
-from sot_tui.base.json_values import json_keys
+from msgspec import field
+
 from sot_tui.base.records import Record
 from sot_tui.git.checks.results import CheckState, Hunk, PassEvidence, UntestedSearch, WorkCheck
 
@@ -76,10 +77,9 @@ class CheckReport(Record):
         return self.check.state is CheckState.AFTER_TURN
 
 
-@json_keys(message="sentence")
 class BaseResult(Record):
     has_passed: bool
-    message: str
+    message: str = field(name="sentence")
     output: tuple[str, ...] = ()
     """What a failure printed."""
     has_no_tests: bool = False

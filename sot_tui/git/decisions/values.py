@@ -1,7 +1,8 @@
 """The user's acceptance or rejection of a task. Its phase and its landing both read this record."""
 
+from msgspec import field
+
 from sot_tui.agents.sessions.turn_mark import TurnMark
-from sot_tui.base.json_values import json_keys
 from sot_tui.base.records import Record
 
 
@@ -23,13 +24,12 @@ class DecidedWork(Record):
     """The commit of the base on which `tree` was built, if that is known."""
 
 
-@json_keys(accepted_version="accepted", rejected_version="rejected", decided_at="at")
 class Decision(Record):
     """The user's acceptance or rejection of one version of a task's work, which is a `GitStatus.work_version`."""
 
-    accepted_version: str = ""
-    rejected_version: str = ""
-    decided_at: float = 0.0
+    accepted_version: str = field(default="", name="accepted")
+    rejected_version: str = field(default="", name="rejected")
+    decided_at: float = field(default=0.0, name="at")
     version: str = ""
     """The version that the engine last found, at the time `read_at`."""
     read_at: float = 0.0

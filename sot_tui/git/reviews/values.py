@@ -9,9 +9,9 @@ from sot_tui.git.status import ChangedFile
 class DiffRange(Enum):
     """Which earlier version of a checkout its working files are compared with."""
 
-    SINCE_SEEN = 0
-    SINCE_BASE = 1
-    UNCOMMITTED = 2
+    SINCE_SEEN = "since_seen"
+    SINCE_BASE = "since_base"
+    UNCOMMITTED = "uncommitted"
 
 
 class ReviewComment(Record):

@@ -66,7 +66,7 @@ def _migrate_repository(home: CommHome, common: str, tasks: UnrecordedTasks, eng
         backup_folder=f"{folder}/backups",
         folders={"sot-tui": folder},
     )
-    has_tasks = any(tasks)
+    has_tasks = tasks != UnrecordedTasks()
     if data.is_current() and not has_tasks:
         return
     with suppress(FileExistsError):

@@ -112,7 +112,7 @@ class LockRecoveryDialog(YesNoDialog[None]):
         title = "Clear the dead lock on the address book?" if can_clear else "Address book lock"
         self.set_widget_text("recover-title", Content.styled(title, "b"))
         fields = [
-            ("holder", lock.holder or lock.phase.value),
+            ("holder", lock.holder or lock.phase.description),
             ("proof", lock.verdict or "none"),
             ("age", f"{lock.status_label} for {format_age(lock.held_seconds(self.machine_state.now()))}"),
         ]

@@ -44,10 +44,10 @@ def format_diff_range_tabs(status: GitStatus, loader: DiffLoader, cells: int) ->
         names[1] = "All"
     return [
         (
-            show.make_sanitized_content(name, "b u" if at == loader.range.value else "$faint"),
+            show.make_sanitized_content(name, "b u" if shown is loader.range else "$faint"),
             f"act('next_view', '{at + 1}')",
         )
-        for at, name in enumerate(names)
+        for at, (shown, name) in enumerate(zip(DiffRange, names, strict=False))
     ]
 
 

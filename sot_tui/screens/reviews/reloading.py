@@ -167,8 +167,9 @@ class DiffReloader(ActionGroup):
         """Switch to the next diff tab (such as uncommitted changes), or to the tab with the given number."""
         async with self._lock:
             previous = self._loader.range
-            index = int(number) - 1 if number else previous.value + 1
-            self._loader.range = DiffRange(index % len(DiffRange))
+            ranges = list(DiffRange)
+            index = int(number) - 1 if number else ranges.index(previous) + 1
+            self._loader.range = ranges[index % len(ranges)]
             try:
                 self.show_diff(await self._load_diff(quick=True))
             except UnreadableError as error:

@@ -95,7 +95,7 @@ async def _locate(local: MachineState, query: LocateCopy) -> CopyLocation:
 
 
 async def _offer_secrets(screen: BaseScreen[Any], query: LocateCopy, secrets: Secrets) -> None:
-    if not any(secrets):
+    if secrets.is_empty:
         return
     local = screen.dashboard.local
     lines = [("" if at else "Files", name) for at, name in enumerate(secrets.files)]

@@ -210,7 +210,7 @@ def assess_registry_lock(path: str, inspection: RegistryLockSnapshot, *, here: b
         return ok(what, "free")
     age = format_age(inspection.age_s)
     if inspection.record is None:
-        fact = f"{inspection.state.value} for {age}: {inspection.verdict}. {inspection.recovery}"
+        fact = f"{inspection.state.description} for {age}: {inspection.verdict}. {inspection.recovery}"
         return fault(
             what, fact, f"{_REMOVE_LOCK_COMMANDS.get(inspection.state, _INSPECT_COMMAND)} {quote_for_shell(path)}"
         )

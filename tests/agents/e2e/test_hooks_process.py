@@ -248,7 +248,7 @@ def test_hooks_report_an_invalid_variable_and_let_the_turn_go_on(hooked: CliSand
 def test_locked_registry_does_not_stop_the_turn_and_mail_still_holds_it(hooked: CliSandbox, dead: bool) -> None:
     hooked.env["SOT_LOCK_WAIT_SECS"] = "0"
     record = process_proof.build_record_for_this_process(process_proof.SystemProcessInfo(), fresh_reads=True)
-    record = record._replace(pid="4194304") if dead else record
+    record = record.replace(pid="4194304") if dead else record
     hooked.comm.joinpath(".registry.lock").write_text(record.serialized_lock_file_line)
     for event in ("prompt", "blocked", "heartbeat", "permission"):
         code, out, _ = run(hooked, event)

@@ -13,11 +13,13 @@ import os
 import re
 import subprocess
 from collections import defaultdict
-from dataclasses import MISSING, fields, is_dataclass
 from pathlib import Path
 
+from msgspec import StructMeta
+from msgspec.structs import fields
+
 from sot_tui.agents import custom_agents
-from sot_tui.base.json_values import list_json_fields
+from sot_tui.base.json_values import encode_value
 from sot_tui.base.options import read_syntax
 from sot_tui.cli import dispatch
 from sot_tui.engine.client import COMMANDS
@@ -105,25 +107,21 @@ def test_page_of_json_output_keeps_its_keys_and_values():
 
 def describe_fields(kind):
     """Return the key of each field of a command or an outcome, and for an optional one also its default."""
-    if is_dataclass(kind):
-        defaults = [field.default for field in fields(kind)]
-    else:
-        defaults = [kind._field_defaults.get(name, MISSING) for name in kind._fields]
     facts = set()
-    for field, default in zip(list_json_fields(kind), defaults, strict=True):
-        facts.add(field.key)
-        if default is not MISSING:
-            facts.add(f"{field.key} = {json.dumps(field.encode(default))}")
+    for field in fields(kind):
+        facts.add(field.encode_name)
+        if not field.required:
+            facts.add(f"{field.encode_name} = {json.dumps(encode_value(field.default))}")
     return facts
 
 
 def test_commands_of_the_socket_keep_their_fields_and_need_no_new_ones():
     observed = {}
     for name, kind in sorted(COMMANDS.items()):
-        required = [field.key for field in list_json_fields(kind) if field.is_required]
+        required = [field.encode_name for field in fields(kind) if field.required]
         observed[name] = {f"requires {json.dumps(sorted(required))}", *describe_fields(kind)}
-        if is_dataclass(kind.spec.result) or hasattr(kind.spec.result, "_fields"):
-            observed[name].update(f"outcome.{field.key}" for field in list_json_fields(kind.spec.result))
+        if isinstance(kind.spec.result, StructMeta):
+            observed[name].update(f"outcome.{field.encode_name}" for field in fields(kind.spec.result))
     assert find_broken_promises("tui.do", observed) == []
 
 

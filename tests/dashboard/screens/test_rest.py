@@ -91,7 +91,7 @@ def test_list_is_rebuilt_when_any_field_of_the_fleet_changes(worked_out):
     }
     per_agent |= {"checks", "planned_tasks"}
     per_agent |= {"decisions", "started_tasks", "turns", "proposed_reviews"}  # they reach an entry through its view
-    for field in set(Fleet._fields) - per_agent - UNUSED_FIELDS - {"git"}:
+    for field in set(Fleet.__struct_fields__) - per_agent - UNUSED_FIELDS - {"git"}:
         desk = DashboardState(FakeClient(fleet())).local
         count = len(desk.agents_on_this_machine.entries)
         value = getattr(desk.fleet, field)

@@ -33,7 +33,7 @@ async def looking(path: Path, only_look: str = "", size: tuple[int, int] = (120,
         app = SotApp(one)
         async with app.run_test(size=size) as pilot:
             opened = OpenDashboard(CommHome(str(path)), one, app, pilot)
-            await opened.until(lambda: one.fleet.registry.status.value != "not read yet", "a first look")
+            await opened.until(lambda: one.fleet.registry.status.value != "not_yet", "a first look")
             yield opened
 
 

@@ -119,7 +119,7 @@ def test_holder_on_another_machine_gives_who_can_reclaim_and_a_last_resort(here:
 
 def test_holder_in_another_pid_namespace_is_reported_with_the_namespace(here: Here) -> None:
     """FLD-04: for a holder in another pid namespace, the advice points to that namespace."""
-    here.held_by(HOLDER._replace(namespace="4026532999"))
+    here.held_by(HOLDER.replace(namespace="4026532999"))
     assert here.said() == (
         f"registry lock {here.registry_lock_path} is held by box pid 500 start 77 (3s old): "
         "it is in another pid namespace. "
@@ -189,7 +189,7 @@ def test_recovery_is_for_the_reclaimer_if_the_reclaimer_blocks(here: Here) -> No
         f"{start}otherbox pid 4242 did not finish: it is on another machine. No box can prove otherbox pid 4242 dead "
         f"(its record has no proof fields): if it is, remove {here.registry_lock_path} by hand."
     )
-    here.held_by(here.me._replace(namespace="9"), here.marker(HOLDER))
+    here.held_by(here.me.replace(namespace="9"), here.marker(HOLDER))
     assert here.said() == (
         f"{start}box pid {here.me.pid} did not finish: it is in another pid namespace. If it is dead: run any comm "
         "command on box in its pid namespace, or, if nothing will run there again or a comm command there says it "
@@ -201,7 +201,7 @@ def test_chain_that_is_not_walked_to_its_end_is_reported(here: Here) -> None:
     """BND-06: the walk along the markers stops when time runs out."""
     end_holder(here)
     here.held_by(HOLDER)
-    here.held_by(HOLDER._replace(pid="501"), here.marker(HOLDER))
+    here.held_by(HOLDER.replace(pid="501"), here.marker(HOLDER))
     assert here.said() == (
         f"registry lock {here.registry_lock_path} is held by box pid 500 start 77 (3s old): "
         "it is dead, but its reclaim chain was "
@@ -341,7 +341,7 @@ def test_clear_names_the_dead_holder_that_it_removed(here: Here) -> None:
     )
 
 
-@pytest.mark.parametrize("holder", [HOLDER, BEYOND, HOLDER._replace(namespace="4026532999"), NO_FIELDS])
+@pytest.mark.parametrize("holder", [HOLDER, BEYOND, HOLDER.replace(namespace="4026532999"), NO_FIELDS])
 def test_clear_refuses_a_holder_not_proved_dead_and_names_the_failed_lines_recovery(
     here: Here, holder: ProcessRecord
 ) -> None:
@@ -356,7 +356,7 @@ def test_clear_refuses_a_holder_not_proved_dead_and_names_the_failed_lines_recov
 def test_clear_also_names_the_recovery_while_a_live_reclaimer_is_at_work(here: Here) -> None:
     end_holder(here)
     here.held_by(HOLDER)
-    here.held_by(here.me._replace(pid="502", start="1"), here.marker(HOLDER))
+    here.held_by(here.me.replace(pid="502", start="1"), here.marker(HOLDER))
     here.procs.machine.running[502] = "1"  # type: ignore[attr-defined]
     assert here.refused() == (
         f"NOT cleared: registry lock {here.registry_lock_path}: it is dead, but its reclaim by box pid 502 did not "

@@ -192,4 +192,4 @@ def test_record_of_this_process_has_the_same_machine_fields_as_the_holders(home:
         record = inspect_lock(home).record
         assert record is not None
         mine = build_record_for_this_process(SystemProcessInfo(), fresh_reads=True)
-        assert record._replace(pid=mine.pid, start=mine.start) == mine
+        assert record.replace(pid=mine.pid, start=mine.start) == mine

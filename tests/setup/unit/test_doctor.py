@@ -183,8 +183,8 @@ def test_mount_with_local_locks_is_reported_with_the_consequence(kind: str, opti
             (WARN, "export SOT_COMM_HOME=/a/folder/on/a/local/disk"),
             id="no-fresh-reads",
         ),
-        pytest.param(ME._replace(machine="-"), True, (WARN, "sudo systemd-machine-id-setup"), id="no-machine-id"),
-        pytest.param(ME._replace(namespace="-"), True, (WARN, "ls -l /proc/self"), id="a-proc-of-others"),
+        pytest.param(ME.replace(machine="-"), True, (WARN, "sudo systemd-machine-id-setup"), id="no-machine-id"),
+        pytest.param(ME.replace(namespace="-"), True, (WARN, "ls -l /proc/self"), id="a-proc-of-others"),
     ],
 )
 def test_missing_proof_field_gives_a_warning_with_its_fix(
@@ -332,9 +332,9 @@ def test_each_state_of_the_lock_has_its_finding(
     ("holder", "here"),
     [
         (ME, True),
-        (ME._replace(machine="m2"), False),
-        (ME._replace(machine="-"), True),
-        (ME._replace(machine="-", name="far"), False),
+        (ME.replace(machine="m2"), False),
+        (ME.replace(machine="-"), True),
+        (ME.replace(machine="-", name="far"), False),
     ],
 )
 def test_holder_is_judged_by_its_machine_id_or_else_by_its_name(holder: ProcessRecord, here: bool) -> None:

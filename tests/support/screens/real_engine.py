@@ -173,7 +173,7 @@ async def dashboard(
         app = SotApp(client)
         async with app.run_test(size=size, notifications=True) as pilot:
             opened = OpenDashboard(home, engine, app, pilot)
-            await opened.until(lambda: client.fleet.registry.status.value != "not read yet", "the first registry read")
+            await opened.until(lambda: client.fleet.registry.status.value != "not_yet", "the first registry read")
             with patch.object(yes_no, "REACTION_SECS", 0.0):  # a pilot sees a question at once
                 yield opened
 

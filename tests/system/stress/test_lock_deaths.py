@@ -197,18 +197,18 @@ MINE = build_record_for_this_process(SystemProcessInfo(), fresh_reads=True)
             "it is on another machine",
             id="another machine",
         ),
-        pytest.param(MINE._replace(machine="e" * 32), "it is on another machine", id="this boot, another machine"),
+        pytest.param(MINE.replace(machine="e" * 32), "it is on another machine", id="this boot, another machine"),
         pytest.param(
             ProcessRecord(MINE.name, "-", "-", "-", "4242", "-"), "it is on another machine", id="no proof fields"
         ),
-        pytest.param(MINE._replace(start="-"), "it is running", id="no start, and its pid runs"),
+        pytest.param(MINE.replace(start="-"), "it is running", id="no start, and its pid runs"),
     ],
 )
 def test_holder_that_cannot_be_proved_dead_from_here_is_never_forced(
     tmp_path: Path, record: ProcessRecord, why: str
 ) -> None:
     if record.start == "-" and record.machine != "-":
-        record = record._replace(pid=str(os.getpid()))  # this process, wherever the test runs
+        record = record.replace(pid=str(os.getpid()))  # this process, wherever the test runs
     home = make_reclaimable_home(tmp_path)
     with open(home.registry_lock_path, "w", encoding="ascii") as file:
         file.write(record.serialized_lock_file_line)

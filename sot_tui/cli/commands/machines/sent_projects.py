@@ -36,7 +36,7 @@ def prepare_copy(server: Server, folder: str, *, may_ask: bool) -> Link:
     if location.has_diverged:
         send_targets(server, link, branch.name, may_ask=may_ask)
         link = sending.require_link(folder, server.name)
-    if may_ask and any(location.secrets) and not location.has_offered_secrets:
+    if may_ask and not location.secrets.is_empty and not location.has_offered_secrets:
         is_agreed = ask(sanitize_line(f"Also send {location.secrets.describe()} to {server.name}?", 4000))
         if message := secrets.send_secrets(server, link, location.secrets if is_agreed else Secrets()):
             print_result(sanitize_line(message, 4000))

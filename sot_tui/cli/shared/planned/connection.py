@@ -3,10 +3,12 @@
 from collections.abc import Mapping
 from contextlib import ExitStack
 
+from msgspec import field
+
 from sot_tui.agents.sessions.session import get_nested_value
 from sot_tui.base.clock import is_within
 from sot_tui.base.errors import SotError
-from sot_tui.base.json_values import JsonDecodingError, decode_value, json_keys
+from sot_tui.base.json_values import JsonDecodingError, decode_value
 from sot_tui.base.records import Record
 from sot_tui.cli.commands.machines import remote_agents
 from sot_tui.cli.shared.engine_start import connect_or_start_service
@@ -24,11 +26,10 @@ _FRESH_SECS = 20.0
 """A daemon without work exits after a minute, and the user may read a plan for longer."""
 
 
-@json_keys(message="sentence")
 class Plan(Record):
     """The fields of the engine's `TaskPlan` that the command line uses."""
 
-    message: str
+    message: str = field(name="sentence")
     tasks: tuple[PlannedTask, ...] = ()
     warnings: tuple[PlanWarning, ...] = ()
     reading: ListReport | None = None

@@ -481,12 +481,12 @@ def unprovable(world: World) -> list[ProcessRecord]:
     live = world.record(world.process())
     return [
         live,
-        live._replace(start="-"),
-        live._replace(namespace="4026532999"),
-        live._replace(pid="99999", namespace="-"),
-        live._replace(machine="m2", boot="b0"),
-        live._replace(name="clone", boot="b0"),
-        live._replace(machine="-", boot="-", namespace="-", start="-", pid="99999"),
+        live.replace(start="-"),
+        live.replace(namespace="4026532999"),
+        live.replace(pid="99999", namespace="-"),
+        live.replace(machine="m2", boot="b0"),
+        live.replace(name="clone", boot="b0"),
+        live.replace(machine="-", boot="-", namespace="-", start="-", pid="99999"),
         ELSEWHERE,
     ]
 

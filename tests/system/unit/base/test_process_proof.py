@@ -40,37 +40,35 @@ TABLE = [
     pytest.param(D, ME, "78", ProcessLiveness.REUSED, id="same boot, another start"),
     pytest.param(D, ME, "77", ProcessLiveness.RUNNING, id="same boot, same start"),
     pytest.param(D, ME, "-", ProcessLiveness.RUNNING, id="same boot, its start now unreadable"),
-    pytest.param(D._replace(start="-"), ME, "77", ProcessLiveness.RUNNING, id="no start in the record, pid runs"),
-    pytest.param(D._replace(start="-"), ME, None, ProcessLiveness.GONE, id="no start in the record, pid gone"),
-    pytest.param(D._replace(start="077"), ME, "77", ProcessLiveness.REUSED, id="starts are compared as text"),
-    pytest.param(D._replace(name="renamed"), ME, None, ProcessLiveness.GONE, id="same boot, whatever the name"),
-    pytest.param(D._replace(machine="-"), ME, None, ProcessLiveness.GONE, id="same boot, no machine id in the record"),
-    pytest.param(D, ME._replace(machine="-"), "77", ProcessLiveness.RUNNING, id="same boot, no machine id here"),
-    pytest.param(D._replace(namespace="4026532200"), ME, ..., ProcessLiveness.NAMESPACE, id="another pid namespace"),
-    pytest.param(D._replace(namespace="-"), ME, ..., ProcessLiveness.NAMESPACE, id="no pid namespace in the record"),
-    pytest.param(D, ME._replace(namespace="-"), ..., ProcessLiveness.NAMESPACE, id="no pid namespace here"),
-    pytest.param(D._replace(boot="b0"), ME, ..., ProcessLiveness.REBOOTED, id="same machine and name, another boot"),
+    pytest.param(D.replace(start="-"), ME, "77", ProcessLiveness.RUNNING, id="no start in the record, pid runs"),
+    pytest.param(D.replace(start="-"), ME, None, ProcessLiveness.GONE, id="no start in the record, pid gone"),
+    pytest.param(D.replace(start="077"), ME, "77", ProcessLiveness.REUSED, id="starts are compared as text"),
+    pytest.param(D.replace(name="renamed"), ME, None, ProcessLiveness.GONE, id="same boot, whatever the name"),
+    pytest.param(D.replace(machine="-"), ME, None, ProcessLiveness.GONE, id="same boot, no machine id in the record"),
+    pytest.param(D, ME.replace(machine="-"), "77", ProcessLiveness.RUNNING, id="same boot, no machine id here"),
+    pytest.param(D.replace(namespace="4026532200"), ME, ..., ProcessLiveness.NAMESPACE, id="another pid namespace"),
+    pytest.param(D.replace(namespace="-"), ME, ..., ProcessLiveness.NAMESPACE, id="no pid namespace in the record"),
+    pytest.param(D, ME.replace(namespace="-"), ..., ProcessLiveness.NAMESPACE, id="no pid namespace here"),
+    pytest.param(D.replace(boot="b0"), ME, ..., ProcessLiveness.REBOOTED, id="same machine and name, another boot"),
     pytest.param(
-        D._replace(boot="b0", namespace="1"), ME, ..., ProcessLiveness.REBOOTED, id="a reboot, whatever the namespace"
+        D.replace(boot="b0", namespace="1"), ME, ..., ProcessLiveness.REBOOTED, id="a reboot, whatever the namespace"
+    ),
+    pytest.param(D.replace(boot="b0", start="-"), ME, ..., ProcessLiveness.REBOOTED, id="a reboot, whatever the start"),
+    pytest.param(
+        D.replace(boot="b0", name="twin"), ME, ..., ProcessLiveness.ELSEWHERE, id="another boot and name: a clone"
     ),
     pytest.param(
-        D._replace(boot="b0", start="-"), ME, ..., ProcessLiveness.REBOOTED, id="a reboot, whatever the start"
+        D.replace(boot="b0", machine="m2"), ME, ..., ProcessLiveness.ELSEWHERE, id="another machine of one name"
     ),
     pytest.param(
-        D._replace(boot="b0", name="twin"), ME, ..., ProcessLiveness.ELSEWHERE, id="another boot and name: a clone"
+        D.replace(machine="m2"), ME, ..., ProcessLiveness.ELSEWHERE, id="one boot, two machines: a resumed snapshot"
     ),
     pytest.param(
-        D._replace(boot="b0", machine="m2"), ME, ..., ProcessLiveness.ELSEWHERE, id="another machine of one name"
+        D.replace(boot="b0", machine="-"), ME, ..., ProcessLiveness.ELSEWHERE, id="another boot, no machine id"
     ),
-    pytest.param(
-        D._replace(machine="m2"), ME, ..., ProcessLiveness.ELSEWHERE, id="one boot, two machines: a resumed snapshot"
-    ),
-    pytest.param(
-        D._replace(boot="b0", machine="-"), ME, ..., ProcessLiveness.ELSEWHERE, id="another boot, no machine id"
-    ),
-    pytest.param(D._replace(boot="-"), ME, ..., ProcessLiveness.ELSEWHERE, id="no boot in the record"),
-    pytest.param(D._replace(boot="b0"), ME.replace(machine="-"), ..., ProcessLiveness.UNABLE, id="no machine id here"),
-    pytest.param(D._replace(boot="b0"), ME.replace(boot="-"), ..., ProcessLiveness.UNABLE, id="no boot id here"),
+    pytest.param(D.replace(boot="-"), ME, ..., ProcessLiveness.ELSEWHERE, id="no boot in the record"),
+    pytest.param(D.replace(boot="b0"), ME.replace(machine="-"), ..., ProcessLiveness.UNABLE, id="no machine id here"),
+    pytest.param(D.replace(boot="b0"), ME.replace(boot="-"), ..., ProcessLiveness.UNABLE, id="no boot id here"),
     pytest.param(D, NOBODY, ..., ProcessLiveness.UNABLE, id="this box has no proof fields here"),
     pytest.param(NOBODY, ME, ..., ProcessLiveness.NO_FIELDS, id="the record has no proof fields"),
     pytest.param(NOBODY, NOBODY, ..., ProcessLiveness.NO_FIELDS, id="neither has: - equals nothing, itself included"),
@@ -99,10 +97,10 @@ def test_each_kind_of_holder_is_judged_as_the_contract_says(
     [
         (D, None, "dead: same boot, pid 42 is gone"),
         (D, "9", "dead: same boot, pid 42 is another process now"),
-        (D._replace(boot="b0"), None, "dead: this machine has been restarted since"),
+        (D.replace(boot="b0"), None, "dead: this machine has been restarted since"),
         (D, "77", "alive: pid 42 runs on this machine"),
-        (D._replace(machine="m2"), None, "cannot be proved from here: another machine"),
-        (D._replace(namespace="1"), None, "cannot be proved from here: another pid namespace of this machine"),
+        (D.replace(machine="m2"), None, "cannot be proved from here: another machine"),
+        (D.replace(namespace="1"), None, "cannot be proved from here: another pid namespace of this machine"),
         (NOBODY, None, "cannot be proved anywhere: the record has no proof fields"),
     ],
 )
@@ -112,11 +110,11 @@ def test_verdict_has_a_plain_wording_for_users(holder: ProcessRecord, start_now:
 
 def test_unread_field_never_makes_a_death_easier_to_prove() -> None:
     """Fail closed: taking a field away from either record never turns a live verdict into a death."""
-    for holder in (D, D._replace(boot="b0"), D.replace(machine="m2"), D.replace(namespace="1")):
+    for holder in (D, D.replace(boot="b0"), D.replace(machine="m2"), D.replace(namespace="1")):
         for start_now in (None, "77", "78"):
             alive = not check_process_liveness(holder, ME, lambda _, now=start_now: now).is_dead  # type: ignore[misc]
             for field in ("name", "machine", "boot", "namespace"):
-                for one, other in ((holder._replace(**{field: "-"}), ME), (holder, ME._replace(**{field: "-"}))):
+                for one, other in ((holder.replace(**{field: "-"}), ME), (holder, ME.replace(**{field: "-"}))):
                     judged = check_process_liveness(one, other, lambda _, now=start_now: now)  # type: ignore[misc]
                     # A record without its machine may still be of this very boot and namespace, which says as much.
                     same_boot = field == "machine" and holder.machine == "m2"
@@ -164,9 +162,9 @@ def test_record_is_this_processs_only_if_all_fields_are_read_and_equal() -> None
     """LCK-04, RCL-07: a process cannot recognise a record as its own if the proof fields are `-`."""
     assert is_current_process(ME, ME)
     assert not is_current_process(NOBODY, NOBODY)
-    assert not is_current_process(ME._replace(start="101"), ME)
+    assert not is_current_process(ME.replace(start="101"), ME)
     for field in ("machine", "boot", "namespace", "start"):
-        partly = ME._replace(**{field: "-"})
+        partly = ME.replace(**{field: "-"})
         assert not is_current_process(partly, partly)
 
 

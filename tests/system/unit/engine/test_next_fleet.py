@@ -156,7 +156,7 @@ def test_changed_row_is_visible_to_the_user() -> None:
     assert dict(folded(FleetFieldsUpdated({"rows": {}}), start=after).rows) == {}
 
 
-@pytest.mark.parametrize("name", sorted(set(Fleet._fields) - {"revision", "registry", "lock"}))
+@pytest.mark.parametrize("name", sorted(set(Fleet.__struct_fields__) - {"revision", "registry", "lock"}))
 def test_revision_rises_when_any_field_changes(name):
     assert apply_event_to_fleet(Fleet(), FleetFieldsUpdated({name: "another value"})).revision == 1
     assert apply_event_to_fleet(Fleet(), FleetFieldsUpdated({name: getattr(Fleet(), name)})).revision == 0

@@ -6,7 +6,6 @@ import os
 import subprocess
 import sys
 from collections.abc import AsyncIterator
-from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
@@ -17,7 +16,6 @@ from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.client import (
     COMMANDS,
-    BroadcastResult,
     ClearStaleRegistryLock,
     CommandOutcome,
     CreateTempFileForEditor,
@@ -32,7 +30,6 @@ from sot_tui.engine.client import (
     ReadInbox,
     ReadMessage,
     SavedDraft,
-    SavedDraftList,
     SaveDraft,
     SearchMail,
     SendBroadcast,
@@ -136,20 +133,17 @@ async def test_users_command_is_run_and_its_outcome_is_the_answer(one: InProcess
 @pytest.mark.parametrize(
     ("command", "fields", "words"),
     [
-        ("send", {"to": "h"}, "missing field 'text'"),
+        ("send", {"to": "h"}, "Object missing required field `text`"),
         ("send", {"to": "h", "text": "x", "more": 1}, "unknown field 'more'"),
-        ("send", {"to": 1, "text": "x"}, "to: 1 is no str"),
-        ("send", [], "missing field 'to'"),
-        ("send", [1], "it is not an object"),
-        ("set_aside", {"handle": "h", "aside": 1}, "aside: 1 is no bool"),
-        ("listed", {"batch": True}, "batch: True is no int"),
-        ("broadcast", {"text": "x", "only": "h"}, "only: it is no list"),
-        ("read_letter", {"letter": {"line": 1}}, "letter: missing field 'kind'"),
-        (
-            "read_letter",
-            {"letter": {"line": 1, "kind": "NONE"}},
-            "letter: kind: 'NONE' is not one of directed, broadcast, other, unparsed",
-        ),
+        ("send_prompt", {"to": "h", "text": "x", "when": {"more": 1}}, "unknown field 'more'"),
+        ("send", {"to": 1, "text": "x"}, "Expected `str`, got `int` - at `$.to`"),
+        ("send", [], "Object missing required field `to`"),
+        ("send", [1], "Expected `object`, got `array`"),
+        ("set_aside", {"handle": "h", "aside": 1}, "Expected `bool`, got `int` - at `$.aside`"),
+        ("listed", {"batch": True}, "Expected `int`, got `bool` - at `$.batch`"),
+        ("broadcast", {"text": "x", "only": "h"}, "Expected `array`, got `str` - at `$.only`"),
+        ("read_letter", {"letter": {"line": 1}}, "Object missing required field `kind` - at `$.letter`"),
+        ("read_letter", {"letter": {"line": 1, "kind": "NONE"}}, "Invalid enum value 'NONE' - at `$.letter.kind`"),
     ],
 )
 async def test_invalid_command_is_refused_and_nothing_is_done(
@@ -199,21 +193,6 @@ async def test_engine_resumes_its_writes_once_the_window_that_paused_them_is_gon
             while len(one.engine.commands) == len(rests):  # noqa: ASYNC110  (nobody tells)
                 await asyncio.sleep(0.005)
         assert one.engine.commands == [*rests, PauseRegistryWrites(paused=False)]
-
-
-@dataclass(frozen=True)
-class _Odd:
-    either: int | str
-
-
-def test_value_of_an_uncertain_type_is_refused() -> None:
-    with pytest.raises(json_values.JsonDecodingError):
-        json_values.decode_value(_Odd, {"either": 1})
-    with pytest.raises(json_values.JsonDecodingError):
-        json_values.decode_value(dict, {})
-    assert json_values.decode_value(float, 1) == 1.0
-    assert json_values.encode_value(SavedDraftList((SavedDraft("s", "h", "x"),), ("f",)))["faults"] == ["f"]
-    assert json_values.encode_value({"a": {1}, "b": BroadcastResult(succeeded=True, message="")})["b"]["left"] == []
 
 
 # -- who is a person --------------------------------------------------------------------------------------------------
