@@ -150,7 +150,7 @@ async def test_retry_is_queued_for_a_new_transient_stop_if_the_user_chose_that(e
     stored = await review(engine, record)
     assert (engine.queued, bool(stored and stored.retries)) == (["continue"] * is_queued, is_queued)
     assert not is_queued or engine.queue.continuation.at >= EPOCH + 10
-    assert len(await engine.records._load()) == 1 + bool(record)
+    assert len(await engine.records.load()) == 1 + bool(record)
 
 
 def make_limited_fleet():

@@ -1,9 +1,11 @@
 """What the answers of the linked boxes come to, for any of them in any order; and the pauses of a link that is lost."""
 
+import json
 from collections.abc import Sequence
 
 import pytest
 from hypothesis import given, strategies as st
+from msgspec.structs import asdict, astuple
 
 from sot_tui.client import links
 from sot_tui.client.links import LinkDeliveryRefused, LinkDeliveryTimedOut, LinkStatus, MessageDeliveredOverLink
@@ -100,12 +102,12 @@ def test_reconnect_pause_goes_one_two_four_up_to_thirty_if_no_connection_lasts()
     )
 )
 def test_link_status_survives_a_round_trip(standing: LinkStatus) -> None:
-    said = standing._asdict()
-    assert links.parse_link_status({**said, "linked": list(standing.linked), "more": 1}) == standing
+    said = json.loads(json.dumps(asdict(standing)))
+    assert links.parse_link_status({**said, "more": 1}) == standing
 
 
-@given(st.dictionaries(st.sampled_from(LinkStatus._fields), JSON) | JSON)
+@given(st.dictionaries(st.sampled_from(LinkStatus.__struct_fields__), JSON) | JSON)
 def test_any_link_status_parses_completely_or_not_at_all(said: object) -> None:
     found = links.parse_link_status(said)
     if found is not None:
-        assert [type(one) for one in found] == [type(one) for one in LinkStatus()]
+        assert [type(one) for one in astuple(found)] == [type(one) for one in astuple(LinkStatus())]
