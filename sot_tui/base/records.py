@@ -1,8 +1,16 @@
 """The base of sot-tui's immutable values."""
 
+import sys
 from typing import ClassVar, dataclass_transform
 
-from msgspec import Struct, field
+# Without `typing_extensions`, msgspec takes the same names from `typing`. That saves a hook a sixth of its time, and
+# each capsule most of a megabyte. A module that is None in `sys.modules` cannot be imported.
+_is_hidden = sys.modules.setdefault("typing_extensions", None) is None  # type: ignore[arg-type]
+try:
+    from msgspec import Struct, field
+finally:
+    if _is_hidden:
+        del sys.modules["typing_extensions"]
 
 
 @dataclass_transform(frozen_default=True, field_specifiers=(field,))
