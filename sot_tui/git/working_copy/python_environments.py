@@ -10,6 +10,7 @@ lazy import subprocess
 from sot_tui.git.working_copy.python_startup import sitecustomize
 
 STARTUP_FOLDER = os.path.dirname(sitecustomize.__file__)
+"""Running agents and overlays keep this path. Release 0.8 had it below `work/`, where a link to the file remains."""
 _VENV_TIMEOUT_S = 60
 _MAX_SCRIPT_BYTES = 1 << 20
 _NAMES_ITS_LOCATION = re.compile(

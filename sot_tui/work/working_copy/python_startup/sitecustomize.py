@@ -1,0 +1,1 @@
+../../../git/working_copy/python_startup/sitecustomize.py
