@@ -116,6 +116,8 @@ _AGENT_VARIABLES = ("CODEX_THREAD_ID", "CLAUDECODE", "SOT_TUI_SANDBOX")
 """One of these is set if an agent that may have a sandbox runs the command."""
 _SCRIPT_VARIABLE = "SOT_TUI_SCRIPT"
 """Set by the `comm-*.sh` scripts."""
+_WAITING_HOOKS = frozenset({"ask", "form"})
+"""They wait for the user, perhaps during an upgrade, so they must load their code first."""
 
 NEVER_UPGRADE = {"hook", "notify", "notifyd", "prompt-channel", "session-start", "session-metadata", "status"}
 NEVER_UPGRADE |= {"completion", "man", "doctor", "info", "service", "screen"}
@@ -145,8 +147,11 @@ def main(argv: list[str] | None = None) -> int:
     args = [*implied, *sys.argv[1:]]
     _, command = _split_machine_option(args)
     if command in ([], [READ_ONLY]):
+        sys.set_lazy_imports("all")  # the libraries' imports too, until the first frame
         return _run_dashboard_and_report_errors(args)  # it is long-running, and stops its own threads
     gc.disable()
+    if command[0] == "hook" and _WAITING_HOOKS.isdisjoint(command):
+        sys.set_lazy_imports("all")
     is_script = bool(os.environ.pop(_SCRIPT_VARIABLE, "") or implied)
     if command[0] in SUBCOMMANDS and not is_script:
         set_typed_command(command[0])

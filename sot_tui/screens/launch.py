@@ -15,11 +15,15 @@ import threading
 import warnings
 from contextlib import suppress
 
-from sot_tui.base import config as settings, crash_log
+from sot_tui.base import about, config as settings, crash_log, preload
 from sot_tui.base.errors import RefusedError, describe_error
 from sot_tui.base.text import sanitize_line
 from sot_tui.comm.home import CommHome, get_current_comm_home
-from sot_tui.engine.window.connection import EngineConnection, take_over_from_previous_build
+from sot_tui.engine.window.connection import (
+    EngineConnection,
+    restart_after_early_upgrade,
+    take_over_from_previous_build,
+)
 from sot_tui.fleet.user_marks import UserMarks, UserPreferencesFile
 from sot_tui.screens import opener
 from sot_tui.screens.app import SotApp
@@ -63,7 +67,13 @@ def main(*, readonly: bool = False, on: str = "") -> int:
     position = restart.take_position_from_environment()
     if position is not None:
         take_over_from_previous_build()
-    return asyncio.run(_run_dashboard(position, readonly=readonly, on=on))
+    about.get_package_version()  # cached now, before an upgrade can change it
+    try:
+        return asyncio.run(_run_dashboard(position, readonly=readonly, on=on))
+    except Exception:
+        if not opener.everything_imported.is_set():
+            restart_after_early_upgrade()
+        raise
 
 
 async def _run_dashboard(position: UserPosition | None, *, readonly: bool, on: str) -> int:
@@ -209,12 +219,13 @@ async def _load_engine_and_screens(app: SotApp, connection: EngineConnection, ho
     await app.shown.wait()
     try:
         await _paint_agent_list_before_engine_loads(app, connection)
+        deferred = preload.stop_deferring_imports()
         connection.start().add_done_callback(lambda _: app.exit())  # `close` raises the error that ended it
         await connection.wait_ready()
         if connection.upgrade_news:
             app.machine_state.show_success(connection.upgrade_news)
         await asyncio.sleep(_PRELOAD_DELAY_SECS)
-        await opener.import_screens_and_engine()
+        await opener.import_screens_and_engine(deferred)
         if not app.dashboard.only_machine:
             await set_up.offer_missing_setup(app.machine_state, home)
             await _report_moved_project(app)

@@ -5,6 +5,7 @@ class cannot import its own subclasses, so it names one to `machine_state.open`,
 """
 
 import asyncio
+from collections.abc import Sequence
 from pathlib import Path
 
 lazy from textual.app import App
@@ -18,6 +19,7 @@ lazy from sot_tui.screens.window_state import MachineState, SharedScreen
 
 _FOLDER = Path(__file__).parent
 FIRST_STYLESHEETS = (_FOLDER / "app.tcss", _FOLDER / "list/nav.tcss")
+everything_imported = asyncio.Event()
 
 
 def list_deferred_stylesheets() -> list[Path]:
@@ -29,14 +31,15 @@ def list_deferred_stylesheets() -> list[Path]:
     return sorted(paths, key=lambda path: (path.parent.name != "widgets", path))
 
 
-async def import_screens_and_engine() -> None:
-    """Import every screen and the whole engine now.
+async def import_screens_and_engine(deferred: Sequence[str] = ()) -> None:
+    """Import every screen and the whole engine now, and all that the modules `deferred` have left for later.
 
     A module imported later could come from a newer version, if sot-tui is upgraded while the dashboard runs.
     """
-    steps = preload.import_modules_one_by_one("sot_tui.screens.launch")
+    steps = preload.import_modules_one_by_one("sot_tui.screens.launch", deferred)
     while await asyncio.to_thread(next, steps, None):  # in a thread, so that keys do not wait for imports
         pass
+    everything_imported.set()
 
 
 def open_shared_screen(app: App[None], machine: MachineState, name: SharedScreen) -> AwaitMount:

@@ -25,7 +25,9 @@ from sot_tui.setup.libraries import describe_library_conflict
 POLL_SECS = 2.0
 _PROBE_TIMEOUT_SECS = 120.0
 _MAX_RETRY_SECS = 900.0
-_ENTRY_POINTS = {"sot-tui": "sot_tui.cli", "sotd": "sot_tui.sotd"}
+_INSTALLER_SECS = 30.0
+_PROGRAMS = {"sot-tui": "sot_tui.cli.dashboard", "sotd": "sot_tui.sotd"}
+"""Each program, and the module from which its long-running part is reached."""
 
 
 class _Stamp(Record):
@@ -70,9 +72,17 @@ async def wait_for_new_build(can_restart: Callable[[], bool] = lambda: True) -> 
         await thread.close(0.1)
 
 
+def restart_if_replaced() -> None:
+    """Become the new build if an upgrade has replaced the files that this process was loading. Otherwise return."""
+    if _read_stamp().version != about.get_package_version():
+        with suppress(OSError):  # also a timeout, as after an uninstall
+            asyncio.run(asyncio.wait_for(wait_for_new_build(), _INSTALLER_SECS))
+            exec_installed_build(os.environ)
+
+
 def get_restart_command() -> list[str]:
     """Return the command line that started this process. After an upgrade, it starts the new build."""
-    if os.path.basename(sys.argv[0]) in _ENTRY_POINTS:
+    if os.path.basename(sys.argv[0]) in _PROGRAMS:
         return list(sys.argv)  # without the interpreter, so that the process keeps its name
     return [sys.executable, *sys.orig_argv[1:]]
 
@@ -131,7 +141,7 @@ def _probe_installed_build() -> about.Build | None:
 def _load_and_report_build() -> None:
     if conflict := describe_library_conflict():
         sys.exit(conflict)
-    for module in _ENTRY_POINTS.values():
+    for module in _PROGRAMS.values():
         preload.import_reachable_modules(module)
     json.dump(asdict(about.get_running_build()), sys.stdout)
 

@@ -10,6 +10,7 @@ import os
 import threading
 from collections.abc import Callable, Coroutine, Mapping
 from contextlib import closing, suppress
+from importlib import import_module
 from typing import NoReturn, Self
 
 from sot_tui.base import about, config, start_lock
@@ -47,6 +48,11 @@ def take_over_from_previous_build() -> None:
         descriptor = int(os.environ.pop(_START_LOCK_VARIABLE))
         os.set_inheritable(descriptor, False)
         start_lock.adopt(descriptor)
+
+
+def restart_after_early_upgrade() -> None:
+    """After a crash during the start, become the new build if an upgrade was the cause. Otherwise return."""
+    installed_build.restart_if_replaced()
 
 
 class EngineConnection:
@@ -277,6 +283,7 @@ class EngineConnection:
 
     async def _run_engine(self) -> None:
         try:
+            import_module("sot_tui.engine.daemon.installed_build")  # first, in case an upgrade interrupts the rest
             home = self._home
             environ = self._environ
             if not self._readonly:
