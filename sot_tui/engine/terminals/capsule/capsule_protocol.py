@@ -17,6 +17,8 @@ from itertools import groupby
 from operator import itemgetter
 from typing import Any
 
+from msgspec.structs import astuple
+
 from sot_tui.base import jsonline
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine.terminals.capsule import keys
@@ -58,8 +60,9 @@ CellRow = tuple[Cell, ...]
 
 
 def encode_line(message: Mapping[str, object]) -> bytes:
-    """Encode a message as one JSON line. Lone surrogates become question marks."""
-    return json.dumps(message, ensure_ascii=False, separators=(",", ":")).encode("utf-8", "replace") + b"\n"
+    """Encode a message as one JSON line. Records become lists, and lone surrogates question marks."""
+    text = json.dumps(message, ensure_ascii=False, separators=(",", ":"), default=astuple)
+    return text.encode("utf-8", "replace") + b"\n"
 
 
 def decode_line(data: bytes) -> dict[str, Any]:
