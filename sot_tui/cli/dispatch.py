@@ -38,6 +38,7 @@ class Subcommand:
         self.summary = summary
 
     def load(self) -> ModuleType:
+        __import__("sot_tui.base.records")  # first, because it imports msgspec at less cost
         return __import__(f"sot_tui.{self.module}", fromlist=["main"])
 
 
