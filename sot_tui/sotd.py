@@ -9,10 +9,10 @@ import os
 import sys
 from contextlib import suppress
 
-from sot_tui.base import options, start_lock, user_input
+from sot_tui.base import options, user_input
 from sot_tui.base.errors import ExitCode, SotError, UsageError
 from sot_tui.cli.shared.console import print_stderr, write_stdout
-from sot_tui.client import endpoints, topology
+from sot_tui.client import endpoints, start_lock, topology
 from sot_tui.comm import names
 from sot_tui.comm.home import get_current_comm_home
 lazy from sot_tui.base.about import get_package_version

@@ -6,9 +6,10 @@ import signal
 from contextlib import nullcontext
 
 from sot_tui.base.errors import ExitCode, RefusedError, SotError
-lazy from sot_tui.base import crash_log, start_lock
+lazy from sot_tui.base import crash_log
 lazy from sot_tui.cli import startup
 lazy from sot_tui.cli.shared.console import print_stderr
+lazy from sot_tui.client import start_lock
 lazy from sot_tui.screens import launch
 lazy from sot_tui.setup.libraries import describe_library_conflict
 

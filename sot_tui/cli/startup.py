@@ -7,9 +7,10 @@ few small reads show, so all other imports are deferred.
 import os
 from contextlib import suppress
 
-from sot_tui.base import about, paths, start_lock
+from sot_tui.base import about, paths
 from sot_tui.base.errors import SotError
 from sot_tui.cli.shared.console import print_stderr
+from sot_tui.client import start_lock
 from sot_tui.migrations.home.notes import take_note
 from sot_tui.migrations.home.start import migrate_for_command
 lazy from sot_tui.client import daemon_lock, endpoints, versions

@@ -13,8 +13,9 @@ lazy from types import TracebackType
 
 from msgspec.structs import astuple
 
-from sot_tui.base import about, config, paths, start_lock
+from sot_tui.base import about, config, paths
 from sot_tui.base.errors import SotError
+from sot_tui.client import start_lock
 from sot_tui.client.links import LinkStatus
 from sot_tui.comm import names, registry_lock
 from sot_tui.engine import event_log, refreshing

@@ -14,8 +14,8 @@ from sot_tui.agents import catalog
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.sessions import handle_links
 from sot_tui.agents.sessions.session import CachedFileReader
-from sot_tui.base import processes, start_lock
-from sot_tui.client import hook_to_engine
+from sot_tui.base import processes
+from sot_tui.client import hook_to_engine, start_lock
 lazy from sot_tui.agents.channels.signal_files import SignalFile
 lazy from sot_tui.agents.definition import AgentDefinition
 lazy from sot_tui.comm.home import CommHome

@@ -27,7 +27,7 @@ class KeptLocks(Record):
 
     daemon: HeldDaemonLock
     start: int | None
-    """The descriptor of the start lock (`base/start_lock.py`)."""
+    """The descriptor of the start lock (`client/start_lock.py`)."""
 
     def list_descriptors(self) -> list[int | None]:
         return [self.daemon.descriptor, self.daemon.proof, self.start]

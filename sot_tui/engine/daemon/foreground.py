@@ -15,10 +15,10 @@ import sys
 from collections.abc import MutableMapping
 from contextlib import suppress
 
-from sot_tui.base import about, paths, preload, start_lock
+from sot_tui.base import about, paths, preload
 from sot_tui.base.errors import SotError, describe_error
 from sot_tui.base.text import sanitize_line
-from sot_tui.client import daemon_lock
+from sot_tui.client import daemon_lock, start_lock
 from sot_tui.engine import event_log
 from sot_tui.engine.checks.base_trial import BaseTrials
 from sot_tui.engine.client import EventTopic, ReadEventLog

@@ -13,9 +13,9 @@ from contextlib import closing, suppress
 from importlib import import_module
 from typing import NoReturn, Self
 
-from sot_tui.base import about, config, start_lock
+from sot_tui.base import about, config
 from sot_tui.base.errors import RefusedError
-from sot_tui.client import waiting
+from sot_tui.client import start_lock, waiting
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.steady_loop import SteadyEventLoop
 from sot_tui.fleet import from_registry

@@ -14,8 +14,8 @@ import os
 from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import asynccontextmanager, closing
 
-from sot_tui.base import about, processes, start_lock
-from sot_tui.client import daemon_lock, waiting
+from sot_tui.base import about, processes
+from sot_tui.client import daemon_lock, start_lock, waiting
 from sot_tui.engine.daemon.hosting import EngineWriteLock, get_read_only_reason
 from sot_tui.engine.daemon.takeover import DaemonTakeover
 from sot_tui.engine.executors import GrowingThreadPool

@@ -8,10 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui.base import start_lock
 from sot_tui.base.clock import SystemClock
 from sot_tui.cli import dispatch
-from sot_tui.client import endpoints
+from sot_tui.client import endpoints, start_lock
 from sot_tui.comm.home import get_current_comm_home
 from tests.support.e2e.terminal import Terminal
 from tests.support.polling import until

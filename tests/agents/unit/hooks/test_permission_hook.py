@@ -6,8 +6,7 @@ import pytest
 
 from sot_tui.agents import claude, codex
 from sot_tui.agents.channels import signal_files
-from sot_tui.base import start_lock
-from sot_tui.client import hook_to_engine
+from sot_tui.client import hook_to_engine, start_lock
 from sot_tui.hooks import permission_hook
 from sot_tui.hooks.hook_input import HookInput
 from tests.agents.unit.hooks.hook_scene import agent
