@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from functools import partial
 
 from sot_tui.base.errors import RefusedError, SotError, describe_error
+from sot_tui.base.plurals import pluralize
 from sot_tui.engine import event_log
 from sot_tui.engine.checks.merged_tasks import MergedTaskTracker
 from sot_tui.engine.checks.store import CheckStore
@@ -239,8 +240,7 @@ async def _plan_merge_undo(context: CommandContext, command: PlanMergeUndo) -> M
     count = len(undone_tasks.list_resumable_tasks(context.core.fleet, plan.commit))
     if not count:
         return plan
-    agents = "agents" if count > 1 else "agent"
-    resumes = (RESUMES_LABEL, f"{count} {agents}, with no prompt")
+    resumes = (RESUMES_LABEL, f"{pluralize(count, 'agent')}, with no prompt")
     return plan.replace(facts=tuple(resumes if text == RESUME_HINT else (label, text) for label, text in plan.facts))
 
 
@@ -277,7 +277,7 @@ async def _undo_merge(context: CommandContext, command: UndoMerge) -> CommandOut
 
 
 def _describe_resumed_tasks(resumed: int, landed: int) -> str:
-    text = f"{resumed} tasks are listed again" if resumed > 1 else f"{resumed} task is listed again"
+    text = f"{pluralize(resumed, 'task is', 'tasks are')} listed again"
     if resumed < landed:
         text += "; resume any other from the history"
     return text
