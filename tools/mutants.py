@@ -58,7 +58,7 @@ PROCESS_TESTS = {
     },
     "sot_tui/fleet/reading/scan.py": ("tests/protocol/e2e/test_verbs_process.py", "tests/system/e2e/test_json.py"),
     "sot_tui/base/disk.py": ("tests/protocol/unit/comm/test_mount_watch.py", "tests/protocol/e2e/test_flushes.py"),
-    "sot_tui/client/endpoints.py": ("tests/protocol/unit/wire/test_endpoints.py",),
+    "sot_tui/client/endpoints.py": ("tests/protocol/unit/client/test_endpoints.py",),
     # Coverage attributes code that runs at import to no test.
     "sot_tui/comm/registry_lock.py": (
         "tests/protocol/unit/comm/test_registry_lock.py::test_child_forked_inside_a_turn_has_its_own_turn",

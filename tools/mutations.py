@@ -161,7 +161,7 @@ MUTATIONS = (
              "elif record.writer and record.writer == _own_machine_id(home):", "elif True:",
              "tests/protocol/unit/comm/test_lock_manager.py"),
     _comm("routes", "a stale session gets mail", "if not registry.is_entry_recently_seen(entry, home.clock.now()):",
-          "if False:", "caller"),
+          "if False:", "client"),
     _claims("a completion is claimed twice", "if key in self._claims:", "if False:"),
     _claims("another caller's claim is released", " and claim.token == token", ""),
     _claims("claims never expire", "for old in list(expired):", "for old in ():"),

@@ -351,7 +351,7 @@ class Way(NamedTuple):
 
 
 class Told(NamedTuple):
-    """What was counted over some hand-overs."""
+    """What was counted over some takeovers."""
 
     session: Session
     stamps: Stamps
@@ -361,7 +361,7 @@ class Told(NamedTuple):
         after = max(self.session.waits[2::2])
         return (
             f"{self.session.filed} messages, {len(self.session.said('polled'))} wakes, the longest wait {first:.1f} s "
-            f"over a hand-over and {after:.1f} s without one; {len(self.stamps.seen)} stamps, the longest gap "
+            f"over a takeover and {after:.1f} s without one; {len(self.stamps.seen)} stamps, the longest gap "
             f"{self.stamps.longest_gap():.1f} s"
         )
 
@@ -424,7 +424,7 @@ def test_each_wake_comes_in_time_as_one_host_ends_after_another(windows: Windows
         Way("told", "daemon", 0.7),
         Way("told", "window", 4.0, slow=4.0),
     ]
-    hand_over(windows, ways)
+    take_over(windows, ways)
 
 
 @pytest.mark.torture
@@ -444,9 +444,9 @@ def test_no_wake_is_missed_or_repeated_if_hosts_end_at_any_instant(windows: Wind
         for _ in range(24)
     ]
     filer = Filer(windows.socket)
-    told = hand_over(windows, ways, filer)
+    told = take_over(windows, ways, filer)
     lines = Counter(answer == {"ok": True} for answer in filer.answers.values())
-    sys.stdout.write(f"{len(ways)} hand-overs, {told}; {lines[True]} lines filed, {lines[False]} not, ")
+    sys.stdout.write(f"{len(ways)} takeovers, {told}; {lines[True]} lines filed, {lines[False]} not, ")
     sys.stdout.write(f"at most {filer.longest_gap:.1f} s between two\n")
 
 
@@ -463,10 +463,10 @@ def test_no_stamp_is_late_or_repeated_if_hosts_end_just_as_one_is_due(windows: W
         for heir in ("daemon", "window")
         for how in chance.sample(hows, len(hows))
     ]
-    sys.stdout.write(f"{len(ways)} hand-overs, {hand_over(windows, ways)}\n")
+    sys.stdout.write(f"{len(ways)} takeovers, {take_over(windows, ways)}\n")
 
 
-def hand_over(windows: Windows, ways: list[Way], filer: Filer | None = None) -> Told:
+def take_over(windows: Windows, ways: list[Way], filer: Filer | None = None) -> Told:
     """End one host after the other, and count what became of the mail that came before and after, and of the stamps."""
     windows.daemon(PATH=f"{install_scripted_agents(windows.comm.parent / 'bin')}:{os.environ['PATH']}")
     host = windows.served_by(0, DEADLINE_S)
@@ -515,7 +515,7 @@ def hand_over(windows: Windows, ways: list[Way], filer: Filer | None = None) -> 
 
 
 def check_row_stamps(stamps: Stamps, ended: list[float]) -> None:
-    """See that a row was stamped each minute, over a hand-over too, and by one host no more often than that."""
+    """See that a row was stamped each minute, over a takeover too, and by one host no more often than that."""
     assert stamps.longest_gap() < STAMP_SECS + TAKEN_OVER_SECS
     for (one, _), (two, said) in pairwise(stamps.seen[1:]):
         # A stamp is seen a look after it came: its host may have ended in between.

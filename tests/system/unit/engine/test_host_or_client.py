@@ -248,13 +248,13 @@ ROW = RowSnapshot("ws-a-1", "a", "a", "/a", "claude", "ready")
 
 
 @pytest.fixture(autouse=True)
-def _patient_hand_over(monkeypatch):
+def _patient_takeover(monkeypatch):
     monkeypatch.setattr("sot_tui.engine.daemon.takeover.DAEMON_START_SECS", DEADLINE_SECS)
 
 
 @pytest.fixture
 def _daemons_end() -> Iterator[None]:
-    """End the daemon that a hand-over has started, and see it gone."""
+    """End the daemon that a takeover has started, and see it gone."""
     yield
     said = daemon_lock.read_last_lock_holder(CommHome("/"), os.environ)
     assert said.process_kind == "daemon"
@@ -266,7 +266,7 @@ def _daemons_end() -> Iterator[None]:
 
 
 async def left(home: CommHome, on_leave: str, rows: int) -> tuple[str, str]:
-    """Begin and settle a hand-over with so many rows; return the sentence, and who has the lock."""
+    """Begin and settle a takeover with so many rows; return the sentence, and who has the lock."""
     pool = GrowingThreadPool("test", 2)
     leaving = DaemonTakeover(home, environ(), pool.run)
     async with connect(home) as one:

@@ -13,7 +13,7 @@ from sot_tui.comm import registry
 from sot_tui.identity import self_files, user_check
 from sot_tui.identity.handle_owners import AddressOwnerLookup
 from sot_tui.spawn import first_task, spawning, start_defaults
-from tests.protocol.unit.caller.mailing_session import session
+from tests.protocol.unit.mailing_session import session
 
 __all__ = ["session"]
 

@@ -7,7 +7,7 @@ import pytest
 from sot_tui.cli.shared import paged_poll
 from sot_tui.comm import frames, inbox, notice_claims, unread_cache
 from sot_tui.comm.poll_pages import PollOutputPage
-from tests.protocol.unit.caller.mailing_session import session
+from tests.protocol.unit.mailing_session import session
 from tests.support.mailbox import TS
 
 __all__ = ["session"]

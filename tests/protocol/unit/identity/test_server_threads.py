@@ -8,7 +8,7 @@ import pytest
 from sot_tui.agents import catalog
 from sot_tui.base import processes
 from sot_tui.identity import server_thread, terminal_self_files
-from tests.protocol.unit.caller.joining_session import others, session
+from tests.protocol.unit.identity.joining_session import others, session
 
 __all__ = ["others", "session"]
 

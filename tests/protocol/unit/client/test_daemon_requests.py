@@ -8,7 +8,7 @@ from sot_tui.client import hook_to_engine, local_engine, rpc, terminal_requests
 from sot_tui.engine.daemon import hosting
 from sot_tui.identity import user_check
 from sot_tui.spawn import spawning, start_defaults
-from tests.protocol.unit.caller.mailing_session import session
+from tests.protocol.unit.mailing_session import session
 
 __all__ = ["session"]
 

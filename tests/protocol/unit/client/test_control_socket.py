@@ -14,7 +14,7 @@ from sot_tui.client import rpc
 from sot_tui.engine.control_socket import listener, server
 from sot_tui.engine.control_socket.ops.admission import ClientHello, HandshakeValidator
 from sot_tui.engine.control_socket.ops.request import OpReply
-from tests.protocol.unit.wire.stand_ins import SlowHandler, home
+from tests.protocol.unit.client.stand_ins import SlowHandler, home
 from tests.support.control_client import ControlClient, hello, request, request_like_script
 from tests.support.in_process_daemon import daemon
 

@@ -17,7 +17,7 @@ from sot_tui.client import rpc
 from sot_tui.client.endpoints import SshEndpoint
 from sot_tui.client.rpc import NOT_LISTENING, ClientIdentity, DaemonResponse, NoResponse
 from sot_tui.engine.control_socket import listener
-from tests.protocol.unit.wire.stand_ins import home
+from tests.protocol.unit.client.stand_ins import home
 from tests.support.fake_system import JumpingClock
 from tests.support.programs import build_shebang
 from tests.support.scripted_daemon import EVENT, MISMATCH, TWO_ACCOUNTS, ScriptedDaemon, line

@@ -9,7 +9,7 @@ import pytest
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.process_proof import UNREADABLE_FIELD
 from sot_tui.identity import join_isolation, self_files, session_identity, terminal_self_files
-from tests.protocol.unit.caller.joining_session import others, run_by_claude, session
+from tests.protocol.unit.identity.joining_session import others, run_by_claude, session
 
 __all__ = ["others", "session"]
 

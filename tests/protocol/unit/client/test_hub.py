@@ -14,7 +14,7 @@ from sot_tui.client import links, rpc
 from sot_tui.engine.mail import hub
 from sot_tui.engine.mail.filer import DeliveryRequest, InboxDeliverer, InboxDeliveryFailure, InboxDeliverySuccess
 from sot_tui.engine.mail.hub_link import HubLink
-from tests.protocol.unit.wire.stand_ins import SlowHandler, home
+from tests.protocol.unit.client.stand_ins import SlowHandler, home
 from tests.support.control_client import DEADLINE_S
 from tests.support.scripted_daemon import line
 

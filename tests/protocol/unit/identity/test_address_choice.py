@@ -21,7 +21,7 @@ from sot_tui.identity import (
     terminal_self_files,
 )
 from sot_tui.identity.handle_owners import AddressOwnerLookup
-from tests.protocol.unit.caller.joining_session import others, run_by_claude, session
+from tests.protocol.unit.identity.joining_session import others, run_by_claude, session
 from tests.support.fake_session import NOW, FakeSession
 
 __all__ = ["others", "session"]

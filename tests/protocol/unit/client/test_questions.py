@@ -8,7 +8,7 @@ import pytest
 from sot_tui.base.errors import RefusedError, UnreadableError
 from sot_tui.client import replying
 from sot_tui.comm import frames, inbox, questions
-from tests.protocol.unit.caller.mailing_session import session
+from tests.protocol.unit.mailing_session import session
 from tests.support.mailbox import TS
 
 __all__ = ["session"]

@@ -9,7 +9,7 @@ from sot_tui.agents import catalog
 from sot_tui.agents.sessions import handle_links
 from sot_tui.comm import registry, scratch
 from sot_tui.identity import join_isolation, joining, self_files, session_identity, start, terminal_join, user_check
-from tests.protocol.unit.caller.joining_session import others, run_by_claude, session
+from tests.protocol.unit.identity.joining_session import others, run_by_claude, session
 from tests.support.fake_system import JumpingClock
 
 __all__ = ["others", "session"]
