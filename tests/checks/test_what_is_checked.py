@@ -318,7 +318,7 @@ def test_result_depends_on_the_commands_their_approval_and_the_works_own_commit(
 def test_trial_on_the_base_reports_a_failure_and_runs_only_approved_commands(work, monkeypatch):
     monkeypatch.setattr(run.workbench, "Workbench", lambda _: nullcontext(SimpleNamespace(check=work.run_check)))
     work.results.append(stop())
-    assert not try_base(work.context, str(work.main))[0]
+    assert not try_base(work.context, str(work.main)).has_passed
     git(work.main, "config", "sot-tui.check", "make other")
     with pytest.raises(RefusedError, match="not approved"):
         try_base(work.context, str(work.main))

@@ -1,5 +1,6 @@
 """A check that runs no tests: what the runners print for it, and that it neither passes nor hides a failure."""
 
+from msgspec.structs import astuple
 import pytest
 
 from sot_tui.fleet.checks.wording import describe_check
@@ -151,7 +152,7 @@ def test_base_without_tests_is_not_said_to_pass(project, shop, context):
 def test_work_fails_if_it_and_not_the_base_is_the_cause(project, shop, base, work, summary):
     use_runner(project, shop, base)
     shop.add("a", {"runner": work})
-    check, details = shop.check("a")
+    check, details = astuple(shop.check("a"))
     assert (check.state, check.summary) == (CheckState.FAILED, summary)
     assert details.fix_prompt
 

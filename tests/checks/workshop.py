@@ -1,5 +1,6 @@
 """A real project whose check fails on a file named `broken`, waits while `gate` exists, and logs each run."""
 
+from msgspec.structs import asdict
 import asyncio
 import os
 import time
@@ -29,7 +30,7 @@ def wait_for_check(agent, state, **fields):
 
     def matching():
         check = read()
-        return check and check.state.value == state and check._asdict().items() >= fields.items() and check
+        return check and check.state.value == state and asdict(check).items() >= fields.items() and check
 
     return until(matching, read)
 

@@ -1,5 +1,6 @@
 """What we run of a sandboxed task's files harms nothing outside it, with the system's real confinement."""
 
+from msgspec.structs import astuple
 import json
 import os
 import shutil
@@ -58,7 +59,7 @@ def test_every_offence_succeeds_in_the_check_of_a_task_without_a_sandbox(shop, b
 def test_check_does_no_harm(shop, belongings):
     shop.use(check=OFFEND)
     add_sandboxed(shop, "a", {"offend": belongings.script})
-    check, details = shop.check("a")
+    check, details = astuple(shop.check("a"))
     assert (check.state, details.output) == (CheckState.PASSED, ("tried all",))
     assert belongings.list_harms() == set()
 
@@ -225,7 +226,7 @@ def test_start_is_repeated_if_something_that_was_to_be_hidden_has_vanished(proje
         f'mkdir "$0.failed" 2>/dev/null && exit 1; rmdir "$0.failed"; exec {shutil.which("bwrap")} "$@"'
     )
     monkeypatch.setenv("PATH", project.write_program("bwrap", fails_every_other_time))
-    check, details = shop.check("a")
+    check, details = astuple(shop.check("a"))
     assert (check.state, check.evidence.first_failure, details.output) == (CheckState.PASSED, "", ("ran",))
 
 

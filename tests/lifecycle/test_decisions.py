@@ -1,5 +1,6 @@
 """The engine's acceptances and rejections, with real files under git."""
 
+from msgspec.structs import asdict
 import asyncio
 import json
 import os
@@ -79,7 +80,7 @@ class FinishedTask:
             check={"turn_stamp": self.ended, "updated_at": self.ended} | dict(check),
         )
         self.core.update_fleet(rows=fleet.rows, sessions=fleet.sessions, checks=fleet.checks, queues=fleet.queues)
-        self.core.update_fleet(**number_turns(self.core.fleet, self.engine.clock.now())._asdict())
+        self.core.update_fleet(**asdict(number_turns(self.core.fleet, self.engine.clock.now())))
         await settle()
 
     async def take_turn(self, text=None):

@@ -1,5 +1,7 @@
 """Waiting is not finishing, and every wait has an end."""
 
+from sot_tui.fleet.planned.conditions import ConditionVerdict
+from msgspec.structs import astuple
 import json
 
 import pytest
@@ -76,7 +78,7 @@ def read(fleet, now=NOW):
 def test_task_that_waits_is_not_finished_for_any_reader_even_if_its_files_pass(fleet, cause):
     agent, status = read(fleet)
     assert (status.phase, status.cause, status.is_finished) == (Phase.WORKING, cause, False)
-    assert judge_follower(fleet, FOLLOWS, agent, NOW)[:2] == (False, "")
+    assert astuple(judge_follower(fleet, FOLLOWS, agent, NOW))[:2] == (False, "")
     assert list_passed_tasks(fleet, REPOSITORY, NOW) == []
     assert get_reason_agent_needs_user(fleet, agent, NOW) is None
     turn = turn_progress.check_whether_turn_has_ended(fleet, agent, NOW, turn_is_due=False, awaits_reply=False)
@@ -208,13 +210,13 @@ def test_task_that_changed_nothing_is_a_result_and_its_follower_starts_from_the_
     fleet = make_night(check=NOTHING)
     agent, status = read(fleet)
     assert (status.phase, status.cause) == (Phase.TO_REVIEW, Cause.NO_CHANGES)
-    assert judge_follower(fleet, FOLLOWS, agent, NOW) == (True, "", False, REPOSITORY, "main", "")
+    assert judge_follower(fleet, FOLLOWS, agent, NOW) == ConditionVerdict(True, "", False, REPOSITORY, "main", "")
 
 
 def test_follower_of_a_stacked_task_that_changed_nothing_builds_on_the_work_below():
     fleet = make_night(check=NOTHING | {"base": "wt/below"})
     fleet = fleet.replace(checks={**fleet.checks, "row:below": PASS.replace(branch="wt/below")})
-    assert judge_follower(fleet, FOLLOWS, read(fleet)[0], NOW)[-2:] == ("wt/below", "c1")
+    assert astuple(judge_follower(fleet, FOLLOWS, read(fleet)[0], NOW))[-2:] == ("wt/below", "c1")
 
 
 def test_question_stays_a_need_after_it_was_seen():

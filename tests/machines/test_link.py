@@ -1,5 +1,6 @@
 """A dashboard's link to another machine: who may act there, commands run once, and replies are untrusted."""
 
+from msgspec.structs import asdict
 import asyncio
 import json
 import os
@@ -208,7 +209,7 @@ async def feed_terminal(terminal, messages):
 
 def push_screen():
     fields = json.loads(encode_screen())
-    state = TerminalSnapshot(None, "\x1b[2J", lag=0, synchronizing=False)._asdict() | {"intake": TAKEN_IN._asdict()}
+    state = asdict(TerminalSnapshot(None, "\x1b[2J", lag=0, synchronizing=False)) | {"intake": asdict(TAKEN_IN)}
     return {**fields, **fields.pop("parts")[0], "id": 0, **state}
 
 

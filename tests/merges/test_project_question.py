@@ -46,7 +46,7 @@ PIP = "python3 -m venv .venv && .venv/bin/pip install -q"
 )
 def test_proposal_has_the_commands_of_a_tracked_toolchain(project, files, setup, check):
     project.save(project.work, files)
-    assert question.read_question(str(project.work)).proposed == ("", setup, check, "")
+    assert question.read_question(str(project.work)).proposed == ProjectRecipe("", setup, check, "")
 
 
 @pytest.fixture

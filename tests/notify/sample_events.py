@@ -1,5 +1,6 @@
 """Sample events and request frames for the notifier's tests."""
 
+from msgspec.structs import asdict
 import json
 from pathlib import Path
 from typing import Any
@@ -41,7 +42,7 @@ IDLE = PERMISSION_REQUEST.replace(kind="ignored", notification_type="idle_prompt
 
 def fields(event: NotifyEvent = PI_TURN, workspace: object = "earth:3", **top: object) -> dict[str, Any]:
     """Return a valid request as a dict, for a test to modify."""
-    return {"event": event._asdict(), "workspace": workspace, **top}
+    return {"event": asdict(event), "workspace": workspace, **top}
 
 
 def line(value: object) -> bytes:

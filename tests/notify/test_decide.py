@@ -1,5 +1,7 @@
 """Which events cause a push, and what the push says."""
 
+from sot_tui.notify.decide import PushDecision
+from msgspec.structs import astuple
 import pytest
 
 from sot_tui.notify.decide import (
@@ -47,12 +49,12 @@ from tests.notify.sample_events import IDLE, PERMISSION_REQUEST, PI_TURN, SESSIO
 def test_each_row_of_the_decision_table_gives_its_outcome_and_exact_reason(
     event: NotifyEvent, said: tuple[str, str, str]
 ) -> None:
-    assert decide_push(event) == said
+    assert astuple(decide_push(event)) == said
 
 
 @pytest.mark.parametrize("said", ["", "still working…", "approve this?", "ERROR"])
 def test_decision_does_not_depend_on_the_text(said: str) -> None:
-    assert decide_push(PI_TURN.replace(assistant=said, user=said)) == ("send", "done", "root completion")
+    assert decide_push(PI_TURN.replace(assistant=said, user=said)) == PushDecision("send", "done", "root completion")
 
 
 @pytest.mark.parametrize(

@@ -1,5 +1,6 @@
 """Session labels, with real files and real programs."""
 
+from msgspec.structs import astuple
 import errno
 import json
 import os
@@ -139,7 +140,7 @@ def test_label_is_not_read_from_another_users_folder_or_file(home, monkeypatch, 
 def test_repeated_completion_requests_and_writes_nothing(base: Path, store: SessionLabelStore) -> None:
     named(store)
     before = seen(base)
-    assert store.count_turn_and_plan_label_update(PI_TURN)[:2] == (LABEL, False)
+    assert astuple(store.count_turn_and_plan_label_update(PI_TURN))[:2] == (LABEL, False)
     assert seen(base) == before
 
 

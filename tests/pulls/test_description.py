@@ -1,5 +1,6 @@
 """The title and the body that are suggested for a pull request."""
 
+from sot_tui.git.pulls.description import PullRequestText
 import json
 from unittest.mock import Mock
 
@@ -31,7 +32,7 @@ def test_title_prefers_a_commit_if_the_conversation_has_only_a_prompt(tmp_path, 
     log.write_text("".join(json.dumps(record) + "\n" for record in records))
     summary = description.read_session_title_and_last_answer(Session("claude", "id", transcript=str(log), title=title))
     text = description.suggest_title_and_body(str(tmp_path), "wt/a", [CommitSummary("abc", subject)], summary, "")
-    assert text == (expected, "Ok")
+    assert text == PullRequestText(expected, "Ok")
 
 
 @pytest.mark.guard

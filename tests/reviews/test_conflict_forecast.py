@@ -1,5 +1,6 @@
 """Conflicts are predicted with real git, cheaply, and shown at the end of a turn."""
 
+from sot_tui.git.conflict_forecast import ConflictForecast
 import asyncio
 import os
 import shutil
@@ -106,7 +107,7 @@ def test_forecast_says_that_git_is_too_old(repo, gh):
     (gh.folder / "git").write_text(f'#!/bin/sh\ncase "$*" in *merge-tree*) exit 129; esac\nexec "{real}" "$@"\n')
     (gh.folder / "git").chmod(0o755)
     (forecast,) = ConflictForecaster().predict_conflicts([changes.read_git_snapshot(str(one))]).values()
-    assert forecast == ((), "git 2.38 or newer is needed")
+    assert forecast == ConflictForecast((), "git 2.38 or newer is needed")
 
 
 async def test_line_warns_and_the_pane_lists_the_files_when_a_turn_ends_in_a_conflict(comm_home, repo):

@@ -1,5 +1,6 @@
 """A reviewer's answer as draft comments, and the copy of the work that it reads."""
 
+from msgspec.structs import astuple
 import json
 import os
 from pathlib import Path
@@ -119,7 +120,7 @@ def test_copy_has_uncommitted_work_but_no_ignored_file_or_link(repo, reviewer):
     (repo / "link").symlink_to(repo / ".env")
     before = files_below(repo)
     reviewer.answer()
-    assert review(repo, reviewer)[:2] == ((), "")
+    assert astuple(review(repo, reviewer))[:2] == ((), "")
     assert files_below(repo) == before
     copy = reviewer.folder / "copy"
     prompt = (reviewer.folder / "prompt").read_text()

@@ -1,5 +1,6 @@
 """What is read of real repositories, and that reading leaves them alone."""
 
+from sot_tui.git.earlier_changes import EarlierChanges
 import json
 import os
 import shutil
@@ -267,14 +268,14 @@ def test_earlier_changes_are_the_recorded_files_while_they_are_untouched(shop):
     shop.sh("echo 1 >a; echo 1 >b")
     earlier_changes.record_earlier_changes(top)
     shop.sh("echo 22 >b; echo 1 >c")
-    assert earlier_changes.find_earlier_changes(top, "abc") == (("a",), ("b",))
+    assert earlier_changes.find_earlier_changes(top, "abc") == EarlierChanges(("a",), ("b",))
     shop.sh("rm a b c")
     earlier_changes.record_earlier_changes(top)
-    assert earlier_changes.find_earlier_changes(top, "abc") == ((), ())
+    assert earlier_changes.find_earlier_changes(top, "abc") == EarlierChanges((), ())
     assert earlier_changes.find_earlier_changes(top, ["one"], time.time() + 3600).untouched == ("one",)
     shop.sh("git worktree add -q ../linked; echo 1 >../linked/a")
     earlier_changes.record_earlier_changes(linked := f"{shop.parent}/linked")
-    assert earlier_changes.find_earlier_changes(linked, "a") == ((), ())
+    assert earlier_changes.find_earlier_changes(linked, "a") == EarlierChanges((), ())
 
 
 @pytest.mark.guard

@@ -1,5 +1,6 @@
 """Which ignored files are copied into a worktree, and which may be deleted with it."""
 
+from sot_tui.git.working_copy.disposable import UntrackedFiles
 import errno
 import os
 import shutil
@@ -44,7 +45,7 @@ def test_files_from_the_set_up_are_disposable_only_while_unchanged(tree):
     assert find_blocking(tree, "earlier.o", "new.o", "edited.o", "build/", "store/") == (
         "earlier.o", "edited.o", "store/later"
     )  # fmt: skip
-    assert disposable.split_untracked_files(tree.path) == (["earlier", "src/later"], [".coverage", "a.pyc", "src/a"])
+    assert disposable.split_untracked_files(tree.path) == UntrackedFiles(["earlier", "src/later"], [".coverage", "a.pyc", "src/a"])
 
 
 def test_hash_tells_a_link_from_its_target_and_opens_only_files(tmp_path):

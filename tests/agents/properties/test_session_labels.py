@@ -1,5 +1,6 @@
 """The names of sessions against a model of them: any order of completions, repeats and outcomes, in real files."""
 
+from msgspec.structs import astuple
 import tempfile
 from pathlib import Path
 
@@ -64,7 +65,7 @@ def test_labels_match_the_model_for_any_order_of_turn_starts_and_ends(
                 number += which != 2
                 event = PI_TURN.replace(completion_id=f"c{number}", user=f"words {what}")
                 plan = store.count_turn_and_plan_label_update(event)
-                assert plan[:2] == model.turn(event.completion_id, what)
+                assert astuple(plan)[:2] == model.turn(event.completion_id, what)
                 if plan.refresh:
                     waiting.append((plan, event.completion_id, model.count))
             elif waiting:

@@ -1,5 +1,6 @@
 """Which needs are new, and what a terminal and a toast say of them."""
 
+from sot_tui.screens.event_reader import NewLogEvents
 from copy import replace
 from typing import cast
 
@@ -151,12 +152,12 @@ async def test_each_line_of_a_growing_log_is_read_once() -> None:
     first, second, third = (line(str(number), number=number) for number in (1, 2, 3))
     assert (await log.read_new_events()).lines == ()
     logs.lines = (first,)
-    assert await log.read_new_events() == ((first,), "f", False)
-    assert await log.read_new_events() == ((), "f", False)
+    assert await log.read_new_events() == NewLogEvents((first,), "f", False)
+    assert await log.read_new_events() == NewLogEvents((), "f", False)
     logs.lines = (first, second, third)
-    assert await log.read_new_events() == ((second, third), "f", False)
+    assert await log.read_new_events() == NewLogEvents((second, third), "f", False)
     logs.lines = (line("9", number=9),)  # more has come than an engine remembers
-    assert await log.read_new_events() == (logs.lines, "f", True)
+    assert await log.read_new_events() == NewLogEvents(logs.lines, "f", True)
 
 
 @pytest.mark.parametrize("count", [0, 1, 3, 9])

@@ -1,5 +1,6 @@
 """The buttons of a push reveal nothing, and each request takes one tap."""
 
+from msgspec.structs import asdict
 import json
 
 import pytest
@@ -34,7 +35,7 @@ def test_buttons_hold_no_credentials_unless_the_login_is_shared():
 def test_consent_no_longer_counts_after_the_topic_changes(tmp_path):
     home = CommHome(str(tmp_path))
     environ = {"XDG_STATE_HOME": str(tmp_path)}
-    home.replace_file(switch.get_phone_answer_settings_path(environ), json.dumps(CONSENT._asdict()).encode())
+    home.replace_file(switch.get_phone_answer_settings_path(environ), json.dumps(asdict(CONSENT)).encode())
     assert switch.read_phone_answer_settings(home, environ, TARGET) == CONSENT
     assert switch.read_phone_answer_settings(home, environ, TARGET._replace(url="https://ntfy.invalid/new")) is None
 

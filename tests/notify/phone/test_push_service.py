@@ -1,5 +1,6 @@
 """The engine pushes each need once, and a tap answers only what its push showed, once, across restarts."""
 
+from msgspec.structs import asdict
 import asyncio
 import json
 from pathlib import Path
@@ -88,7 +89,7 @@ class Phone:
         return self.outcome
 
     def switch_on(self, consent=CONSENT):
-        self.consent_file.write_text(json.dumps(consent._asdict()))
+        self.consent_file.write_text(json.dumps(asdict(consent)))
         self.pusher.switch = consent
 
     async def start(self, request=None, consent=CONSENT, buttons_file=None):

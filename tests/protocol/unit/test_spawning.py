@@ -1,5 +1,6 @@
 """A spawn reports what became of it, and starts nothing twice."""
 
+from msgspec.structs import astuple
 import json
 import os
 from pathlib import Path
@@ -122,7 +123,7 @@ def test_start_defaults_remember_neither_a_shell_nor_damaged_arguments(session):
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_text(json.dumps({"projects": {place[2]: {"agent": "codex", "arguments": {"codex": [1], "pi": ["-v"]}}}}))
     start_defaults.save_start_defaults(*place, catalog.SHELL.key, [])
-    assert start_defaults.read_start_defaults(*place)[:2] == ("codex", {"pi": ("-v",)})
+    assert astuple(start_defaults.read_start_defaults(*place))[:2] == ("codex", {"pi": ("-v",)})
 
 
 def test_task_is_not_typed_into_a_spawned_shell(session, daemon):

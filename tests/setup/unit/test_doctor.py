@@ -278,7 +278,7 @@ def test_unreadable_inbox_is_named_with_its_fix() -> None:
     denied = PathReadError("Permission denied", errno.EACCES)
     pipe = PathReadError("it is no regular file", errno.ENXIO)
     found = home_checks.assess_inboxes(HOME, [("a", denied), ("b", pipe)])
-    assert found == (FAULT, "inboxes", "the inbox of @a could not be read: Permission denied, and 1 more",
+    assert found == DoctorFinding(FAULT, "inboxes", "the inbox of @a could not be read: Permission denied, and 1 more",
                      "chmod 600 /c/inbox/a.jsonl", False)  # fmt: skip
     found = home_checks.assess_inboxes(HOME, [("b", pipe)])
     assert found.step == "mv /c/inbox/b.jsonl /c/inbox/b.jsonl.aside"

@@ -1,5 +1,7 @@
 """The scripts of the comm home: what an install writes, what it leaves alone, and what a death on the way leaves."""
 
+from sot_tui.setup.scripts import ScriptsInspectionResult
+from msgspec.structs import astuple
 import errno
 import os
 import stat
@@ -282,15 +284,15 @@ def test_steward_is_whole_and_recorded_or_absent_if_an_install_dies_at_any_step(
 def test_script_status_follows_the_rules_of_an_install(home: CommHome) -> None:
     assert inspect_scripts(home, "1.2.3").state is ScriptsInstallState.MISSING
     install_scripts(home, "1.2.3")
-    assert inspect_scripts(home, "1.2.3") == (ScriptsInstallState.INSTALLED, str(bin_of(home)), "sot-tui 1.2.3", (), "")
+    assert inspect_scripts(home, "1.2.3") == ScriptsInspectionResult(ScriptsInstallState.INSTALLED, str(bin_of(home)), "sot-tui 1.2.3", (), "")
     assert inspect_scripts(home, "1.2.4").state is ScriptsInstallState.OTHER_VERSION
     bin_of(home).joinpath("comm-join.sh").unlink()
-    assert inspect_scripts(home, "1.2.3")[::3] == (ScriptsInstallState.INCOMPLETE, ("comm-join.sh",))
+    assert astuple(inspect_scripts(home, "1.2.3"))[::3] == (ScriptsInstallState.INCOMPLETE, ("comm-join.sh",))
     for name in SCRIPTS:
         bin_of(home).joinpath(name).unlink(missing_ok=True)
-    assert inspect_scripts(home, "1.2.3")[::3] == (ScriptsInstallState.MISSING, tuple(sorted(SCRIPTS)))
+    assert astuple(inspect_scripts(home, "1.2.3"))[::3] == (ScriptsInstallState.MISSING, tuple(sorted(SCRIPTS)))
     Path(home.path, "VERSION").write_text("0123abc\n")
-    assert inspect_scripts(home, "1.2.3")[::3] == (ScriptsInstallState.FOREIGN, ("../VERSION",))
+    assert astuple(inspect_scripts(home, "1.2.3"))[::3] == (ScriptsInstallState.FOREIGN, ("../VERSION",))
 
 
 @pytest.mark.parametrize(

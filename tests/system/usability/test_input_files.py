@@ -1,5 +1,6 @@
 """Settings, secrets and recordings as people save them."""
 
+from sot_tui.client.topology import MachineTopology
 from pathlib import Path
 
 import pytest
@@ -65,7 +66,7 @@ def test_editor_path_relative_to_home_is_found(tmp_path, monkeypatch):
 @pytest.mark.guard
 def test_hosts_spelled_another_way_are_read_or_the_cause_is_named():
     for name in ("capital", "quoted-true"):
-        assert topology.read_topology({"SOT_HOSTS": f"{FILES}/hosts-{name}.toml"}) == (
+        assert topology.read_topology({"SOT_HOSTS": f"{FILES}/hosts-{name}.toml"}) == MachineTopology(
             "atlas",
             {"atlas": (True, False)},
             (),

@@ -1,5 +1,6 @@
 """The lane: who may speak, what is answered, and that no viewer, however it behaves, costs the agent anything."""
 
+from sot_tui.engine.terminals.terminal_values import ScrollbackPage
 import asyncio
 import contextlib
 import json
@@ -343,7 +344,7 @@ async def test_typing_client_is_told_what_was_accepted(row: CapsuleRow) -> None:
         status = await lane.fetch_terminal_status()
         assert (status.pid, status.phase, status.row) == (row.pids[0], "ready", str(row.folder))
         history = await lane.read_scrollback(0, 10)
-        assert history == (0, 0, 0, (), ())
+        assert history == ScrollbackPage(0, 0, 0, (), ())
 
 
 async def test_client_gets_scrolled_off_rows_from_history(row: CapsuleRow) -> None:

@@ -1,5 +1,6 @@
 """What the person set aside: kept whole and private, for each comm home; what cannot be read is not written over."""
 
+from sot_tui.fleet.snoozes import StoredSnoozes
 import os
 from pathlib import Path
 
@@ -21,7 +22,7 @@ def home(comm_home: Path) -> CommHome:
 
 def test_snoozes_are_private_and_are_read_back_after_a_restart(home: CommHome) -> None:
     assert snoozes.write_snoozes(home, os.environ, {"MyRepo-box": MARK}) == ""
-    assert snoozes.read_snoozes(home, os.environ) == ({"MyRepo-box": MARK}, "")
+    assert snoozes.read_snoozes(home, os.environ) == StoredSnoozes({"MyRepo-box": MARK}, "")
     path = paths.snoozed_agents_file_path(os.environ)
     assert os.stat(path).st_mode & 0o777 == 0o600
     for folder in (paths.daemon_state_folder(os.environ), paths.tui_state_folder(os.environ)):
@@ -30,7 +31,7 @@ def test_snoozes_are_private_and_are_read_back_after_a_restart(home: CommHome) -
 
 
 def test_missing_file_means_no_snoozes_and_is_not_created(home: CommHome) -> None:
-    assert snoozes.read_snoozes(home, os.environ) == ({}, "")
+    assert snoozes.read_snoozes(home, os.environ) == StoredSnoozes({}, "")
     assert not os.path.exists(paths.daemon_state_folder(os.environ))
 
 
@@ -46,7 +47,7 @@ def test_snoozes_of_two_comm_homes_are_both_kept(home: CommHome) -> None:
         {"b": MARK},
     )
     snoozes.write_snoozes(other, os.environ, {})
-    assert snoozes.read_snoozes(other, os.environ) == ({}, "")
+    assert snoozes.read_snoozes(other, os.environ) == StoredSnoozes({}, "")
     assert dict(snoozes.read_snoozes(home, os.environ).by_handle) == {"a": MARK}
 
 

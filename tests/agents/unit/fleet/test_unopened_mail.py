@@ -1,5 +1,6 @@
 """What waits for the person, from one run to the next: kept by comm home, and never made of what is no such list."""
 
+from msgspec.structs import astuple
 import json
 import os
 from pathlib import Path
@@ -84,12 +85,12 @@ def test_disk_failure_is_reported_and_keeps_the_old_unopened_mail(home: CommHome
 
 def test_line_that_a_shortened_inbox_no_longer_has_is_not_counted_as_unopened() -> None:
     mail = InboxSummary(MailCountStatus.COUNTED, total=7)
-    assert unopened_mail.with_unopened_message_count(mail, (ONE, TWO))[5:7] == (2, ONE.at)
-    assert unopened_mail.with_unopened_message_count(mail.replace(total=6), (ONE, TWO))[5:7] == (1, ONE.at)
-    assert unopened_mail.with_unopened_message_count(mail.replace(total=0), (ONE, TWO))[5:7] == (0, "")
-    assert unopened_mail.with_unopened_message_count(
+    assert astuple(unopened_mail.with_unopened_message_count(mail, (ONE, TWO)))[5:7] == (2, ONE.at)
+    assert astuple(unopened_mail.with_unopened_message_count(mail.replace(total=6), (ONE, TWO)))[5:7] == (1, ONE.at)
+    assert astuple(unopened_mail.with_unopened_message_count(mail.replace(total=0), (ONE, TWO)))[5:7] == (0, "")
+    assert astuple(unopened_mail.with_unopened_message_count(
         mail.replace(total=0, count_status=MailCountStatus.BUSY), (ONE, TWO)
-    )[5:7] == (
+    ))[5:7] == (
         2,
         ONE.at,
     )

@@ -1,5 +1,6 @@
 """Why rows are not woken, as the daemon keeps it for others: read while it is fresh, and made of nothing else."""
 
+from msgspec.structs import asdict
 import json
 import os
 from pathlib import Path
@@ -48,7 +49,7 @@ def test_wake_reasons_are_ignored_once_nobody_keeps_them_up_to_date(home: CommHo
 
 
 def test_only_valid_entries_of_the_wake_reasons_file_count(home: CommHome) -> None:
-    odd = {"a": "x", "b": {}, "c": {"reason": 1, "since": 1}, "d": {"reason": "x", "since": "1"}, "h": WHY._asdict()}
+    odd = {"a": "x", "b": {}, "c": {"reason": 1, "since": 1}, "d": {"reason": "x", "since": "1"}, "h": asdict(WHY)}
     put(json.dumps({"at": EPOCH, home.path: odd}))
     assert mail_notice_failures.read_mail_notice_failures(home, os.environ) == {"h": WHY}
     others: list[object] = [{"at": EPOCH, home.path: []}, {"at": "x", home.path: odd}, {home.path: odd}, []]

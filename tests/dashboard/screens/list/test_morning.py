@@ -1,5 +1,6 @@
 """Twenty tasks in the list: telling them apart, their results, and what stays in sight."""
 
+from msgspec.structs import astuple
 import re
 
 import pytest
@@ -102,7 +103,7 @@ async def test_task_and_last_request_are_found_in_a_log_of_many_pages():
     scene = Scene({})
     scene.answers[ReadConversationPage] = read_one
     exchanges = await read_first_and_last_exchange(scene, Transcript("claude"))
-    assert [exchange[:2] for exchange in exchanges] == [("task", "done"), ("last", "fine")]
+    assert [astuple(exchange)[:2] for exchange in exchanges] == [("task", "done"), ("last", "fine")]
 
 
 @pytest.mark.slow

@@ -1,5 +1,6 @@
 """One engine per state root and box: a kernel lock decides, and it goes with its process."""
 
+from msgspec.structs import astuple
 import errno
 import os
 import subprocess
@@ -15,7 +16,7 @@ from sot_tui.client.daemon_lock import DaemonLockHolder, DaemonLockUnavailable, 
 from sot_tui.comm.home import CommHome
 from tests.support.fake_system import FRESH_MOUNT, MountedDisk
 
-BUILD = (*about.get_running_build(), about.INSTALLATION)
+BUILD = (*astuple(about.get_running_build()), about.INSTALLATION)
 
 _HOLDER = (
     "import os, sys; from sot_tui.client import daemon_lock; from sot_tui.comm.home import get_current_comm_home; "

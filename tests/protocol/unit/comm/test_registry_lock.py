@@ -1,5 +1,6 @@
 """The registry lock, step by step: one process at a time on a real disk, a clock that jumps, a table of processes."""
 
+from sot_tui.comm.lock_inspection import RegistryLockReclaimMarkers
 import errno
 import itertools
 import os
@@ -1286,7 +1287,7 @@ def test_marker_that_names_nobody_ends_the_chain_and_says_so(
 
 def test_markers_of_a_free_lock_are_only_counted(world: World) -> None:
     world.hold(ELSEWHERE, world.marker(world.dead()))
-    assert inspect_reclaim_markers(world.process(), None) == ((), 1)
+    assert inspect_reclaim_markers(world.process(), None) == RegistryLockReclaimMarkers((), 1)
 
 
 def test_number_of_markers_is_unknown_if_the_folder_cannot_be_listed(world: World) -> None:

@@ -1,5 +1,6 @@
 """No agent runs unrecorded or twice in one row, and a start that fails says why and leaves nothing."""
 
+from sot_tui.engine.terminals.capsule.main import CapsuleStartReport
 import fcntl
 import os
 import signal
@@ -122,7 +123,7 @@ def test_failed_start_step_leaves_no_run_and_no_agent(start, tmp_path, monkeypat
 def test_no_agent_starts_while_the_last_agent_or_another_writer_remains(start, tmp_path, monkeypatch):
     with monkeypatch.context() as patch:
         patch.setattr(capsule, "stop_orphaned_agent", lambda *_: "it does not end")
-        assert start.run() == (capsule.EXIT_ROW_LOCKED, "refused: it does not end")
+        assert start.run() == CapsuleStartReport(capsule.EXIT_ROW_LOCKED, "refused: it does not end")
     run_folder.RunFolderWriter(Disk(), str(tmp_path), RUN, recorded=False).open()
     assert (start.run().code, start.recorded_first) == (capsule.EXIT_ROW_LOCKED, None)
 

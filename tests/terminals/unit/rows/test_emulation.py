@@ -1,5 +1,6 @@
 """The screen behind its queue: bounded, in order, honest about its lag, and past any fault of the model."""
 
+from sot_tui.engine.terminals.terminal_values import TerminalInputModes
 from sot_tui.engine.terminals.capsule.emulation import BATCH_BYTES, LAG_LIMIT, QueuedEmulator, extract_input_modes
 from sot_tui.wake.terminal import ScreenSnapshot, TerminalEmulator
 
@@ -120,4 +121,4 @@ def test_modes_that_a_program_requests_decide_how_input_is_sent() -> None:
     emulation.enqueue_output(b"\x1b[?1h\x1b[?2004h\x1b[?1002h\x1b[?1006h\x1b[?1049h\x1b[20h")
     fed(emulation)
     modes = extract_input_modes(emulation.get_screen_snapshot(0))
-    assert modes == (True, True, True, 1002, 1006, True)
+    assert modes == TerminalInputModes(True, True, True, 1002, 1006, True)

@@ -1,5 +1,7 @@
 """Extra arguments, permission modes and the newest conversation, at a start and at a resume."""
 
+from msgspec.structs import astuple
+from sot_tui.spawn.start_defaults import LastUsedAgentAndArguments
 import json
 import os
 import shlex
@@ -243,12 +245,12 @@ def test_worktree_uses_its_projects_defaults_and_a_damaged_file_is_kept(environ,
         HOME, environ, f"{tmp_path}/api", "claude", ["--model", "a", "-c", "hi"], worktree=True
     )
     start_defaults.save_start_defaults(HOME, environ, f"{tmp_path}/tree", "codex", None)
-    assert start_defaults.read_start_defaults(HOME, environ, f"{tmp_path}/tree")[:3] == (
+    assert astuple(start_defaults.read_start_defaults(HOME, environ, f"{tmp_path}/tree"))[:3] == (
         "codex",
         {"claude": ("--model", "a")},
         True,
     )
-    assert start_defaults.read_start_defaults(HOME, environ, f"{tmp_path}/web") == ("", {}, False, False, (), "")
+    assert start_defaults.read_start_defaults(HOME, environ, f"{tmp_path}/web") == LastUsedAgentAndArguments("", {}, False, False, (), "")
     path = write(Path(paths.tui_state_folder(environ), "start-defaults.json"), "{")
     with pytest.raises(SotError, match="damaged"):
         start_defaults.save_start_defaults(HOME, environ, "/api", "claude", [])
