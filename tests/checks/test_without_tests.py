@@ -1,7 +1,7 @@
 """A check that runs no tests: what the runners print for it, and that it neither passes nor hides a failure."""
 
-from msgspec.structs import astuple
 import pytest
+from msgspec.structs import astuple
 
 from sot_tui.fleet.checks.wording import describe_check
 from sot_tui.git.checks import totals

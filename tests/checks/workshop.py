@@ -1,10 +1,11 @@
 """A real project whose check fails on a file named `broken`, waits while `gate` exists, and logs each run."""
 
-from msgspec.structs import asdict
 import asyncio
 import os
 import time
 from types import SimpleNamespace
+
+from msgspec.structs import asdict
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.comm.home import get_current_comm_home

@@ -1,6 +1,5 @@
 """What we run of a sandboxed task's files harms nothing outside it, with the system's real confinement."""
 
-from msgspec.structs import astuple
 import json
 import os
 import shutil
@@ -10,6 +9,7 @@ import sys
 from pathlib import Path
 
 import pytest
+from msgspec.structs import astuple
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.comm.home import get_current_comm_home

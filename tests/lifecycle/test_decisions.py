@@ -1,11 +1,11 @@
 """The engine's acceptances and rejections, with real files under git."""
 
-from msgspec.structs import asdict
 import asyncio
 import json
 import os
 
 import pytest
+from msgspec.structs import asdict
 
 from sot_tui.agents.report import BLOCKED, DONE, WORKING
 from sot_tui.base import paths

@@ -1,6 +1,5 @@
 """Each turn gets one number, and records are tied to it whatever the clock does."""
 
-from sot_tui.fleet.turns.turn_file import NumberedTurns
 import asyncio
 import os
 from types import SimpleNamespace

@@ -1,10 +1,9 @@
 """Waiting is not finishing, and every wait has an end."""
 
-from sot_tui.fleet.planned.conditions import ConditionVerdict
-from msgspec.structs import astuple
 import json
 
 import pytest
+from msgspec.structs import astuple
 
 from sot_tui.agents.report import IDLE, WORKING, BackgroundTask
 from sot_tui.agents.sessions.claude_transcripts import FORMAT
@@ -21,7 +20,7 @@ from sot_tui.fleet.lifecycle.phases import Cause, Phase
 from sot_tui.fleet.lifecycle.records import StartedTask, identify_list
 from sot_tui.fleet.lifecycle.status import QUIET_SECS, get_task_status, list_passed_tasks
 from sot_tui.fleet.planned import readiness
-from sot_tui.fleet.planned.conditions import AFTER, AT, StartCondition
+from sot_tui.fleet.planned.conditions import AFTER, AT, ConditionVerdict, StartCondition
 from sot_tui.fleet.planned.followers import judge_follower
 from sot_tui.fleet.queries import turn_progress
 from sot_tui.fleet.roster import get_roster

@@ -1,7 +1,8 @@
 """The part of a conversation that a successor gets."""
 
-from msgspec.structs import astuple
 import json
+
+from msgspec.structs import astuple
 
 from sot_tui.agents.transcripts.reading.entries import ANSWER, PROMPT, read_excerpt
 from sot_tui.agents.transcripts.reading.logs import open_transcript
@@ -20,6 +21,8 @@ def test_short_conversation_is_passed_on_whole(tmp_path):
 
 
 def test_long_conversation_keeps_its_first_prompt_and_newest_turns(tmp_path):
-    first, newest, has_gap = astuple(excerpt_of(tmp_path, ["the task", *map(str, range(10_000)), "x" * 50_000 + " the end"]))
+    first, newest, has_gap = astuple(
+        excerpt_of(tmp_path, ["the task", *map(str, range(10_000)), "x" * 50_000 + " the end"])
+    )
     assert (first, newest[-2].text, newest[-1].text[-7:], has_gap) == ("the task", "9999", "the end", True)
     assert sum(len(entry.text) for entry in newest) < 1000

@@ -1,12 +1,12 @@
 """A dashboard's link to another machine: who may act there, commands run once, and replies are untrusted."""
 
-from msgspec.structs import asdict
 import asyncio
 import json
 import os
 from types import SimpleNamespace
 
 import pytest
+from msgspec.structs import asdict
 
 from sot_tui.base import about, json_values
 from sot_tui.client import rpc

@@ -1,9 +1,10 @@
 """Sample events and request frames for the notifier's tests."""
 
-from msgspec.structs import asdict
 import json
 from pathlib import Path
 from typing import Any
+
+from msgspec.structs import asdict
 
 from sot_tui.notify.composer import SummaryCommandConfig
 from sot_tui.notify.event import NotifyEvent

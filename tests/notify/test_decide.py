@@ -1,10 +1,10 @@
 """Which events cause a push, and what the push says."""
 
-from sot_tui.notify.decide import PushDecision
-from msgspec.structs import astuple
 import pytest
+from msgspec.structs import astuple
 
 from sot_tui.notify.decide import (
+    PushDecision,
     PushNotification,
     build_push_for_hook_event,
     can_deduplicate_event,

@@ -3,13 +3,14 @@
 import json
 
 import pytest
+from msgspec.structs import asdict
 
 from sot_tui.notify import event as events, socket_lines as frames
 from sot_tui.notify.event import NotifyEvent
 from sot_tui.notify.socket_lines import NotifyRequestFrame
 from tests.notify.sample_events import IDLE, PERMISSION_REQUEST, PI_TURN, SESSION_END, STOP, fields, line
 
-STRINGS = [name for name in NotifyEvent._fields if name not in {"version", "goal_active"}]
+STRINGS = [name for name in NotifyEvent.__struct_fields__ if name not in {"version", "goal_active"}]
 REFERENCE = (
     b'{"event":{"version":1,"harness":"pi","session_id":"session-1","kind":"completion","source_event":"TurnComplete",'
     b'"cwd":"/home/u/project","completion_id":"completion-1","user":"user","assistant":"assistant",'
@@ -58,7 +59,7 @@ def test_frame_with_an_extra_key_is_rejected() -> None:
     assert frames.decode_request_frame(line(fields(dry_run=False))).dry_run is False
 
 
-@pytest.mark.parametrize("name", ["event", "workspace", *NotifyEvent._fields])
+@pytest.mark.parametrize("name", ["event", "workspace", *NotifyEvent.__struct_fields__])
 def test_frame_with_any_key_missing_is_rejected(name: str) -> None:
     """NFR-07: `workspace` and the event's fields may be empty but not missing."""
     said = fields()
@@ -147,7 +148,7 @@ def test_too_long_or_invalid_workspace_writes_nothing(workspace: str) -> None:
 def test_metadata_is_accepted_at_its_limit_and_rejected_above_it(name: str, limit: int) -> None:
     """NFR-19, NFR-20, NFR-21: metadata has byte limits, such as 256 for an id and 4096 for `cwd`."""
     for value in ("x" * limit, "é" * (limit // 2)):
-        assert frames.decode_request_frame(spoiled(**{name: value})).event._asdict()[name] == value
+        assert asdict(frames.decode_request_frame(spoiled(**{name: value})).event)[name] == value
         refused(spoiled(**{name: value + "x"}))
     for control in ("\x00", "\x1f", "\x7f", "\x85", "\x9f"):
         refused(spoiled(**{name: f"a{control}b"}))

@@ -9,6 +9,7 @@ from contextlib import ExitStack, suppress
 from pathlib import Path
 
 import pytest
+from msgspec.structs import asdict
 
 from sot_tui.notify import decide, server as servers, socket_lines as frames
 from sot_tui.notify.claims import FinishedTurnKey, make_finished_turn_key
@@ -63,7 +64,7 @@ def around(limit: int, name: str) -> Iterator[tuple[bytes, bytes]]:
             if name == "workspace":
                 yield line(fields(IDLE, value)), answer
             else:
-                yield line({**fields(), "event": {**event._asdict(), name: value}}), answer
+                yield line({**fields(), "event": {**asdict(event), name: value}}), answer
 
 
 def test_daemon_accepts_each_field_up_to_its_length_limit(topic: ScriptedNtfy) -> None:

@@ -1,6 +1,5 @@
 """Session labels, with real files and real programs."""
 
-from msgspec.structs import astuple
 import errno
 import json
 import os
@@ -12,6 +11,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from msgspec.structs import astuple
 
 from sot_tui.base.clock import SystemClock
 from sot_tui.comm.home import CommHome, get_current_comm_home

@@ -6,6 +6,7 @@ import subprocess
 from types import SimpleNamespace
 
 import pytest
+from msgspec.structs import asdict
 
 from sot_tui.agents.report import DONE, ERROR, REPORT, StatusReport
 from sot_tui.agents.sessions.session import Session
@@ -63,7 +64,7 @@ def with_numbered_turns(fleet, after=None, now=NOW):
     """Return a fleet as an engine publishes it, whose last fleet was `after`."""
     if after:
         fleet = fleet.replace(turns=after.turns, last_turn_number=after.last_turn_number)
-    return fleet.replace(**number_turns(fleet, now)._asdict())
+    return fleet.replace(**asdict(number_turns(fleet, now)))
 
 
 def make_agent(**changes):

@@ -1,6 +1,5 @@
 """Several tasks as one pull request: on a local GitHub, on a real Gitea, and on a remote that is only git."""
 
-from sot_tui.git.pulls.description import PullRequestText
 import json
 import re
 import subprocess
@@ -8,6 +7,7 @@ import subprocess
 import pytest
 
 from sot_tui.git.pulls.combined import links, text
+from sot_tui.git.pulls.description import PullRequestText
 from sot_tui.git.pulls.values import CombinedTask
 from tests.merges.queue_driver import read_merges, restart_after_kill, wait_for_batch
 from tests.pulls.local_gitea import gitea
@@ -243,7 +243,9 @@ def test_only_what_passed_and_was_shown_is_pushed(project, forge):
 
 def test_description_lists_the_tasks_above_the_template():
     tasks = [CombinedTask(name, name, name, "", name.capitalize()) for name in ("coupons", "tax")]
-    assert text.describe_tasks(tasks, "## Tested?") == PullRequestText("Coupons, and 1 more", "- Coupons\n- Tax\n\n## Tested?")
+    assert text.describe_tasks(tasks, "## Tested?") == PullRequestText(
+        "Coupons, and 1 more", "- Coupons\n- Tax\n\n## Tested?"
+    )
 
 
 def test_address_for_the_request_is_preferred_to_others_that_the_forge_prints():

@@ -1,6 +1,5 @@
 """The title and the body that are suggested for a pull request."""
 
-from sot_tui.git.pulls.description import PullRequestText
 import json
 from unittest.mock import Mock
 
@@ -8,6 +7,7 @@ import pytest
 
 from sot_tui.agents.sessions.session import Session
 from sot_tui.git.pulls import description
+from sot_tui.git.pulls.description import PullRequestText
 from sot_tui.git.pulls.push import CommitSummary
 from tests.worktrees.conftest import shop
 

@@ -1,6 +1,5 @@
 """Conflicts are predicted with real git, cheaply, and shown at the end of a turn."""
 
-from sot_tui.git.conflict_forecast import ConflictForecast
 import asyncio
 import os
 import shutil
@@ -16,7 +15,7 @@ from sot_tui.engine.service import Engine
 from sot_tui.fleet.values.fleet import Fleet
 from sot_tui.fleet.values.registry import RegistryEntry
 from sot_tui.git import changes
-from sot_tui.git.conflict_forecast import ConflictForecaster
+from sot_tui.git.conflict_forecast import ConflictForecast, ConflictForecaster
 from tests.reviews.repos import CODE, commit, files_below, git, wait_for_texts, worktree
 from tests.support.polling import eventually
 from tests.support.screens.real_engine import HOST, joined_dashboard, put_entries

@@ -1,11 +1,11 @@
 """A reviewer's answer as draft comments, and the copy of the work that it reads."""
 
-from msgspec.structs import astuple
 import json
 import os
 from pathlib import Path
 
 import pytest
+from msgspec.structs import asdict, astuple
 
 from sot_tui.agents.reviewers import REVIEWERS, rank_reviewers
 from sot_tui.base.errors import RefusedError
@@ -104,7 +104,7 @@ def test_repeated_review_replaces_only_untouched_findings(repo):
     store = ReviewStore(os.environ, str(repo))
     store.save_comment(ReviewComment("1", text="mine"))
     (old,) = Path(reviews_folder(os.environ)).glob("*/1.json")
-    old.write_text(json.dumps(dict(list(ReviewComment("1", text="mine")._asdict().items())[:9])))  # as released
+    old.write_text(json.dumps(dict(list(asdict(ReviewComment("1", text="mine")).items())[:9])))  # as released
     store.replace_findings(convert(*map(finding, ("kept", "edited", "untouched"))))
     _, kept, edited, _ = store.load_comments().comments
     store.save_comment(kept.replace(draft=False))

@@ -1,6 +1,5 @@
 """What is read of real repositories, and that reading leaves them alone."""
 
-from sot_tui.git.earlier_changes import EarlierChanges
 import json
 import os
 import shutil
@@ -13,6 +12,7 @@ import pytest
 from sot_tui.base.errors import UnreadableError
 from sot_tui.git import changes, checkout, diff, earlier_changes, new_worktree, summary
 from sot_tui.git.changes import GitSnapshot
+from sot_tui.git.earlier_changes import EarlierChanges
 from sot_tui.git.reviews.objects import ReviewDiffReader
 from sot_tui.git.reviews.values import DiffRange
 from sot_tui.git.status import NO_BASE, ChangedFile, GitStatus

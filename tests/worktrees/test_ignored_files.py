@@ -1,6 +1,5 @@
 """Which ignored files are copied into a worktree, and which may be deleted with it."""
 
-from sot_tui.git.working_copy.disposable import UntrackedFiles
 import errno
 import os
 import shutil
@@ -9,6 +8,7 @@ import pytest
 
 from sot_tui.git import ignored_files
 from sot_tui.git.working_copy import disposable, python_environments
+from sot_tui.git.working_copy.disposable import UntrackedFiles
 from tests.worktrees.linked import tree, write_files
 
 __all__ = ["tree"]
@@ -45,7 +45,9 @@ def test_files_from_the_set_up_are_disposable_only_while_unchanged(tree):
     assert find_blocking(tree, "earlier.o", "new.o", "edited.o", "build/", "store/") == (
         "earlier.o", "edited.o", "store/later"
     )  # fmt: skip
-    assert disposable.split_untracked_files(tree.path) == UntrackedFiles(["earlier", "src/later"], [".coverage", "a.pyc", "src/a"])
+    assert disposable.split_untracked_files(tree.path) == UntrackedFiles(
+        ["earlier", "src/later"], [".coverage", "a.pyc", "src/a"]
+    )
 
 
 def test_hash_tells_a_link_from_its_target_and_opens_only_files(tmp_path):

@@ -44,7 +44,7 @@ class CheckStep(Enum):
     """It has passed, and the base's version of the changed tests is run."""
 
 
-class Hunk(Record):
+class Hunk(Record, order=True):
     """Adjacent changed lines, as slices of the old and the new file."""
 
     path: str

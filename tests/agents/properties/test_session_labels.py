@@ -1,10 +1,10 @@
 """The names of sessions against a model of them: any order of completions, repeats and outcomes, in real files."""
 
-from msgspec.structs import astuple
 import tempfile
 from pathlib import Path
 
 from hypothesis import given, strategies as st
+from msgspec.structs import astuple
 
 from sot_tui.comm.home import CommHome
 from sot_tui.notify import labels

@@ -1,6 +1,5 @@
 """Which needs are new, and what a terminal and a toast say of them."""
 
-from sot_tui.screens.event_reader import NewLogEvents
 from copy import replace
 from typing import cast
 
@@ -15,7 +14,7 @@ from sot_tui.fleet.turns.events import Turn, TurnTracker
 from sot_tui.fleet.values.fleet import Fleet
 from sot_tui.fleet.values.registry import RegistryReadStatus
 from sot_tui.screens import alerts
-from sot_tui.screens.event_reader import EventLogReader
+from sot_tui.screens.event_reader import EventLogReader, NewLogEvents
 from sot_tui.screens.window_state import DashboardState
 from tests.support.screens.fleets import NOW, agents, entry, fleet, unread_summary
 from tests.support.screens.scenes import Scene

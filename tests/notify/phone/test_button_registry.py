@@ -1,9 +1,9 @@
 """The buttons of a push reveal nothing, and each request takes one tap."""
 
-from msgspec.structs import asdict
 import json
 
 import pytest
+from msgspec.structs import asdict
 
 from sot_tui.comm.home import CommHome
 from sot_tui.fleet.values.requests import PendingAgentRequest

@@ -1,12 +1,12 @@
 """The engine pushes each need once, and a tap answers only what its push showed, once, across restarts."""
 
-from msgspec.structs import asdict
 import asyncio
 import json
 from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
+from msgspec.structs import asdict
 
 from sot_tui.base import paths
 from sot_tui.base.errors import UnreadableError

@@ -1,6 +1,5 @@
 """A queued prompt is sent once, only when its agent is ready for it, and is never lost. Time is simulated."""
 
-from msgspec.structs import astuple
 import os
 from asyncio import sleep
 

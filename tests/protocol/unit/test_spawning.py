@@ -1,11 +1,11 @@
 """A spawn reports what became of it, and starts nothing twice."""
 
-from msgspec.structs import astuple
 import json
 import os
 from pathlib import Path
 
 import pytest
+from msgspec.structs import astuple
 
 from sot_tui.agents import catalog
 from sot_tui.base import paths

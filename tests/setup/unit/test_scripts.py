@@ -1,7 +1,5 @@
 """The scripts of the comm home: what an install writes, what it leaves alone, and what a death on the way leaves."""
 
-from sot_tui.setup.scripts import ScriptsInspectionResult
-from msgspec.structs import astuple
 import errno
 import os
 import stat
@@ -9,6 +7,7 @@ from contextlib import suppress
 from pathlib import Path
 
 import pytest
+from msgspec.structs import astuple
 
 from sot_tui.base import program
 from sot_tui.base.disk import Disk
@@ -22,6 +21,7 @@ from sot_tui.setup.scripts import (
     SCRIPTS,
     STEWARD,
     STEWARD_VERBS,
+    ScriptsInspectionResult,
     ScriptsInstallState,
     inspect_scripts,
     install_scripts,
@@ -284,7 +284,9 @@ def test_steward_is_whole_and_recorded_or_absent_if_an_install_dies_at_any_step(
 def test_script_status_follows_the_rules_of_an_install(home: CommHome) -> None:
     assert inspect_scripts(home, "1.2.3").state is ScriptsInstallState.MISSING
     install_scripts(home, "1.2.3")
-    assert inspect_scripts(home, "1.2.3") == ScriptsInspectionResult(ScriptsInstallState.INSTALLED, str(bin_of(home)), "sot-tui 1.2.3", (), "")
+    assert inspect_scripts(home, "1.2.3") == ScriptsInspectionResult(
+        ScriptsInstallState.INSTALLED, str(bin_of(home)), "sot-tui 1.2.3", (), ""
+    )
     assert inspect_scripts(home, "1.2.4").state is ScriptsInstallState.OTHER_VERSION
     bin_of(home).joinpath("comm-join.sh").unlink()
     assert astuple(inspect_scripts(home, "1.2.3"))[::3] == (ScriptsInstallState.INCOMPLETE, ("comm-join.sh",))

@@ -1,6 +1,5 @@
 """Settings, secrets and recordings as people save them."""
 
-from sot_tui.client.topology import MachineTopology
 from pathlib import Path
 
 import pytest
@@ -10,6 +9,7 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.cli import dispatch
 from sot_tui.cli.commands.recordings import screen
 from sot_tui.client import topology
+from sot_tui.client.topology import MachineTopology
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.fleet.queries import filters
 from sot_tui.hooks import settings

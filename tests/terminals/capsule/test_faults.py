@@ -15,6 +15,7 @@ from functools import partial
 from pathlib import Path
 
 import pytest
+from msgspec.structs import asdict
 
 from sot_tui.base.disk import Disk
 from sot_tui.engine.terminals.capsule import capsule_start, run_folder
@@ -230,7 +231,7 @@ def test_process_not_known_to_be_the_agent_is_left_alone(row: CapsuleRow, change
         record = row.record()
         assert record is not None
         path = Path(run_folder.run_folder_path(str(row.folder), record.run), "run.json")
-        path.write_text(json.dumps({**record._asdict(), **change}))
+        path.write_text(json.dumps({**asdict(record), **change}))
         assert row.start_and_connect("sh", "-c", "echo up; exec cat").wait_for_text("up")
         assert alive(agent)
     finally:

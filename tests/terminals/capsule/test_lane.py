@@ -1,6 +1,5 @@
 """The lane: who may speak, what is answered, and that no viewer, however it behaves, costs the agent anything."""
 
-from sot_tui.engine.terminals.terminal_values import ScrollbackPage
 import asyncio
 import contextlib
 import json
@@ -17,7 +16,7 @@ import pytest
 
 from sot_tui.engine.terminals.capsule import capsule_protocol, capsule_server
 from sot_tui.engine.terminals.capsule.capsule_client import CapsuleClient, CapsuleUnreachable, CapsuleVersionMismatch
-from sot_tui.engine.terminals.terminal_values import KeyPress, MouseInput
+from sot_tui.engine.terminals.terminal_values import KeyPress, MouseInput, ScrollbackPage
 from tests.support.polling import until
 from tests.terminals.capsule.process import CapsuleConnection, CapsuleRow, alive
 

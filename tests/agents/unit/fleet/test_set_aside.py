@@ -1,6 +1,5 @@
 """What the person set aside: kept whole and private, for each comm home; what cannot be read is not written over."""
 
-from sot_tui.fleet.snoozes import StoredSnoozes
 import os
 from pathlib import Path
 
@@ -9,6 +8,7 @@ import pytest
 from sot_tui.base import paths
 from sot_tui.comm.home import CommHome
 from sot_tui.fleet import snoozes
+from sot_tui.fleet.snoozes import StoredSnoozes
 from sot_tui.fleet.values.attention import AgentStateWhenSnoozed
 from tests.support.fake_system import MountedDisk
 

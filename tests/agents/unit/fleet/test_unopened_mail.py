@@ -1,12 +1,12 @@
 """What waits for the person, from one run to the next: kept by comm home, and never made of what is no such list."""
 
-from msgspec.structs import astuple
 import json
 import os
 from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
+from msgspec.structs import astuple
 
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
@@ -88,9 +88,9 @@ def test_line_that_a_shortened_inbox_no_longer_has_is_not_counted_as_unopened() 
     assert astuple(unopened_mail.with_unopened_message_count(mail, (ONE, TWO)))[5:7] == (2, ONE.at)
     assert astuple(unopened_mail.with_unopened_message_count(mail.replace(total=6), (ONE, TWO)))[5:7] == (1, ONE.at)
     assert astuple(unopened_mail.with_unopened_message_count(mail.replace(total=0), (ONE, TWO)))[5:7] == (0, "")
-    assert astuple(unopened_mail.with_unopened_message_count(
-        mail.replace(total=0, count_status=MailCountStatus.BUSY), (ONE, TWO)
-    ))[5:7] == (
+    assert astuple(
+        unopened_mail.with_unopened_message_count(mail.replace(total=0, count_status=MailCountStatus.BUSY), (ONE, TWO))
+    )[5:7] == (
         2,
         ONE.at,
     )

@@ -1,11 +1,11 @@
 """Why rows are not woken, as the daemon keeps it for others: read while it is fresh, and made of nothing else."""
 
-from msgspec.structs import asdict
 import json
 import os
 from pathlib import Path
 
 import pytest
+from msgspec.structs import asdict
 
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk

@@ -1,10 +1,10 @@
 """Twenty tasks in the list: telling them apart, their results, and what stays in sight."""
 
-from msgspec.structs import astuple
 import re
 
 import pytest
 from hypothesis import given, strategies as st
+from msgspec.structs import astuple
 
 from sot_tui.agents.report import IDLE, REPORT, StatusReport
 from sot_tui.agents.transcripts.reading.entries import ANSWER, MAIL, PROMPT, TranscriptEntry

@@ -1,6 +1,5 @@
 """One engine per state root and box: a kernel lock decides, and it goes with its process."""
 
-from msgspec.structs import astuple
 import errno
 import os
 import subprocess
@@ -9,6 +8,7 @@ from pathlib import Path
 from unittest.mock import Mock
 
 import pytest
+from msgspec.structs import astuple
 
 from sot_tui.base import about, paths
 from sot_tui.client import daemon_lock

@@ -1,6 +1,5 @@
 """The registry lock, step by step: one process at a time on a real disk, a clock that jumps, a table of processes."""
 
-from sot_tui.comm.lock_inspection import RegistryLockReclaimMarkers
 import errno
 import itertools
 import os
@@ -19,7 +18,7 @@ from sot_tui.base.race_points import set_race_point_listener
 from sot_tui.comm import lock_files, lock_inspection, registry_lock
 from sot_tui.comm.home import CommHome
 from sot_tui.comm.lock_files import LockFileState
-from sot_tui.comm.lock_inspection import inspect_lock, inspect_reclaim_markers
+from sot_tui.comm.lock_inspection import RegistryLockReclaimMarkers, inspect_lock, inspect_reclaim_markers
 from sot_tui.comm.registry_lock import (
     HeldRegistryLock,
     LockAlreadyFree,

@@ -1,6 +1,5 @@
 """No agent runs unrecorded or twice in one row, and a start that fails says why and leaves nothing."""
 
-from sot_tui.engine.terminals.capsule.main import CapsuleStartReport
 import fcntl
 import os
 import signal
@@ -15,6 +14,7 @@ from sot_tui.base import paths
 from sot_tui.base.disk import Disk
 from sot_tui.engine.terminals.capsule import agent_process, capsule_start, main as capsule, run_folder
 from sot_tui.engine.terminals.capsule.agent_process import find_program
+from sot_tui.engine.terminals.capsule.main import CapsuleStartReport
 from tests.terminals.rows.fake_capsules import BreakableDisk
 
 pytestmark = [pytest.mark.guard, pytest.mark.shorten(capsule, LOCK_PAUSE_SECS=0)]

@@ -1,7 +1,7 @@
 """The screen behind its queue: bounded, in order, honest about its lag, and past any fault of the model."""
 
-from sot_tui.engine.terminals.terminal_values import TerminalInputModes
 from sot_tui.engine.terminals.capsule.emulation import BATCH_BYTES, LAG_LIMIT, QueuedEmulator, extract_input_modes
+from sot_tui.engine.terminals.terminal_values import TerminalInputModes
 from sot_tui.wake.terminal import ScreenSnapshot, TerminalEmulator
 
 

@@ -1,7 +1,5 @@
 """Extra arguments, permission modes and the newest conversation, at a start and at a resume."""
 
-from msgspec.structs import astuple
-from sot_tui.spawn.start_defaults import LastUsedAgentAndArguments
 import json
 import os
 import shlex
@@ -12,6 +10,7 @@ from copy import replace
 from pathlib import Path
 
 import pytest
+from msgspec.structs import astuple
 
 from sot_tui.agents import arguments, catalog, conversations, permission_modes, unreported_conversations
 from sot_tui.base import paths
@@ -23,6 +22,7 @@ from sot_tui.engine.terminals.environment.agent_shell import AgentShell
 from sot_tui.engine.terminals.row import Row
 from sot_tui.git import new_worktree
 from sot_tui.spawn import start_defaults
+from sot_tui.spawn.start_defaults import LastUsedAgentAndArguments
 from tests.reviews.repos import repository
 
 HERE = agent_environment.EngineLocations("/h/.sot-comm", "box", "", "/opt/sot/bin")
@@ -250,7 +250,9 @@ def test_worktree_uses_its_projects_defaults_and_a_damaged_file_is_kept(environ,
         {"claude": ("--model", "a")},
         True,
     )
-    assert start_defaults.read_start_defaults(HOME, environ, f"{tmp_path}/web") == LastUsedAgentAndArguments("", {}, False, False, (), "")
+    assert start_defaults.read_start_defaults(HOME, environ, f"{tmp_path}/web") == LastUsedAgentAndArguments(
+        "", {}, False, False, (), ""
+    )
     path = write(Path(paths.tui_state_folder(environ), "start-defaults.json"), "{")
     with pytest.raises(SotError, match="damaged"):
         start_defaults.save_start_defaults(HOME, environ, "/api", "claude", [])

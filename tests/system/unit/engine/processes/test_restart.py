@@ -87,7 +87,7 @@ class Machine:
 
     def change(self, changes):
         for name, value in changes.items():
-            if name in DaemonLockHolder._fields:
+            if name in DaemonLockHolder.__struct_fields__:
                 self.holder = self.holder.replace(**{name: value})
             else:
                 setattr(self, name, value)
