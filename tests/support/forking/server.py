@@ -83,6 +83,7 @@ def _import_commands_and_daemon():
     for verb in dispatch.SUBCOMMANDS.keys() - HEAVY_COMMANDS:
         dispatch.SUBCOMMANDS[verb].load()
     preload.import_reachable_modules("sot_tui.cli.startup")
+    importlib.import_module("sot_tui.sotd")
     importlib.import_module("tests.support.forking.process")
 
 
