@@ -15,7 +15,6 @@ import demo_night
 import demo_review
 from demo_agent import STEP_SECS
 
-from sot_tui.base import json_values
 from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.client import endpoints
 from sot_tui.client.local_engine import LocalEngineClient
@@ -43,9 +42,8 @@ async def send_to_dashboard(home: CommHome, command: DemoCommand) -> None:
     """Run a command in the dashboard's engine, as soon as that listens."""
     while not endpoints.is_engine_listening(home, os.environ):  # noqa: ASYNC110  (it is in another process)
         await asyncio.sleep(POLL_SECS)
-    fields = json_values.encode_command(command)
     client = LocalEngineClient(home, os.environ, COMMAND_TIMEOUT_SECS)
-    await asyncio.to_thread(client.run_command, command.spec.name, **fields)
+    await asyncio.to_thread(client.run, command)
 
 
 async def send_to_own_engine(engine: LocalEngine, command: DemoCommand) -> None:

@@ -5,6 +5,7 @@ from typing import Any
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.client import endpoints, rpc, waiting
+from sot_tui.client.blocking import BlockingClient
 from sot_tui.comm import names
 lazy from sot_tui.comm.home import CommHome
 
@@ -27,8 +28,10 @@ class EngineRefusal(RefusedError):
         self.code = code
 
 
-class LocalEngineClient:
+class LocalEngineClient(BlockingClient):
     """A blocking client for the engine on this machine. `endpoint` is empty if no engine is running."""
+
+    name = "the background service"
 
     def __init__(self, home: CommHome, environ: Mapping[str, str], timeout: float | None = None) -> None:
         """Without a `timeout`, a request waits for a slow or suspended engine, as `waiting.py` describes."""
@@ -40,7 +43,6 @@ class LocalEngineClient:
         self._identity = rpc.build_client_identity(environ, host, name="", comm_home=home.path)
 
     def send_request(self, op: str, **payload: object) -> Mapping[str, Any]:
-        """Send a request and return the response's payload."""
         if not self.endpoint:
             raise EngineRefusal(NO_ENGINE, NOT_RUNNING)
         clock = self._home.clock
@@ -55,11 +57,7 @@ class LocalEngineClient:
             raise EngineRefusal(answer.error_message, answer.error_code)
         return answer.payload
 
-    def run_command(self, name: str, /, **fields: object) -> Mapping[str, Any]:
-        """Run an engine command and return its outcome. Raises RefusedError if the command fails.
-
-        In the outcome, `good` says whether the command succeeded, and `sentence` is the message for the user.
-        """
+    def _send_command(self, name: str, fields: dict[str, Any]) -> object:
         outcome: Mapping[str, Any] = self.send_request("tui.do", command=name, fields=fields)["outcome"]
         if not outcome["good"]:
             raise EngineRefusal(outcome["sentence"], outcome.get("code", ""))

@@ -8,9 +8,7 @@ import re
 from collections.abc import Callable, Mapping
 from typing import Self
 
-from sot_tui.agents.sessions.session import get_nested_value
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.json_values import JsonDecodingError, decode_value, encode_value
 from sot_tui.base.text import sanitize_line
 from sot_tui.client.machines import git_access, stored
 from sot_tui.client.machines.daemon_connection import RemoteDaemonConnection
@@ -20,7 +18,9 @@ from sot_tui.git import runner
 from sot_tui.git.merges import hooks
 from sot_tui.git.merges.pending.offers import OFFERED_REFS
 from sot_tui.servers import partial_clones, shallow_clones
+lazy from sot_tui.client.command import Command
 lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.command_types.servers import SurveyFolder
 
 _COMMIT = re.compile(r"[0-9a-f]{40}|[0-9a-f]{64}")
 _GARBLED_TRANSFER = re.compile("protocol error|bad line length|bad band")
@@ -48,31 +48,31 @@ class Server:
     def __exit__(self, *_: object) -> None:
         self.engine.close()
 
-    def ask(self, command: str, /, **fields: object) -> object:
+    def ask[T](self, command: Command[T]) -> T:
         """Return the result of a command that changes nothing, and that can thus be repeated."""
         try:
-            reply = self.engine.send_request("tui.do", command=command, fields=encode_value(fields))
+            return self.engine.ask(command)
         except MachineUnreachable as error:
             raise RefusedError(f"{self.name} cannot be reached: {error.message}") from error
-        return reply.get("outcome")
 
-    def run(self, command: str, /, **fields: object) -> object:
+    def run[T](self, command: Command[T]) -> T:
         """Run a command that changes something, at most once, and return its result."""
         try:
-            return self.engine.run_command(command, **encode_value(fields))
+            return self.engine.run(command)
         except RefusedError as error:
-            names_machine = error.message.startswith((self.name, "the connection", "only a person"))
+            names_machine = error.message.startswith(
+                (self.name, f"what {self.name}", "the connection", "only a person")
+            )
             raise RefusedError(error.message if names_machine else f"On {self.name}: {error.message}") from error
 
     def survey(self, question: SurveyQuestion) -> Survey:
         """Return the server's answer, in which every commit is a full id, and so is safe as an argument of git."""
-        outcome = self.ask("survey_folder", question=question)
-        if error := get_nested_value(outcome, "fault"):
-            raise RefusedError(f"On {self.name}: {sanitize_line(str(error))}")
-        try:
-            survey: Survey = decode_value(Survey, get_nested_value(outcome, "survey"), lenient=True)
-        except JsonDecodingError as error:
-            raise RefusedError(f"what {self.name} sent is not understood: {error}") from error
+        result = self.ask(SurveyFolder(question))
+        if result.error:
+            raise RefusedError(f"On {self.name}: {sanitize_line(result.error)}")
+        survey = result.survey
+        if survey is None:
+            raise RefusedError(f"what {self.name} sent is not understood")
         offered = (survey.offer.old, survey.offer.new) if survey.offer else ()
         results = (task.result for task in survey.tasks if task.result)
         commits = (*survey.held_commits, *survey.shallow_commits, *offered, *results)

@@ -13,6 +13,7 @@ from sot_tui.servers.links import Link
 from sot_tui.servers.sending import ProjectBranch
 from sot_tui.servers.surveying import read_object_format
 lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.command_types.servers import CreateCopy, DiscardEmptyCopy
 lazy from sot_tui.servers.connection import Server
 
 _MAX_CANDIDATES = 20
@@ -90,13 +91,13 @@ def create_copy(server: Server, branch: ProjectBranch, folder: str) -> Link:
     survey = server.survey(SurveyQuestion(folder, branch.name))
     server.require_git()
     partial_clones.download_missing_objects(branch.project, branch.commit, survey)
-    identity = {"folder": folder, "home": _name_home(server.home), "project": branch.project}
-    server.run("create_copy", **identity, object_format=read_object_format(branch.project))
+    home_name = _name_home(server.home)
+    server.run(CreateCopy(folder, home_name, branch.project, read_object_format(branch.project)))
     try:
         server.push(branch.project, survey.folder, branch.commit)
     except RefusedError:
         with suppress(RefusedError):  # the link is down. The next attempt uses that copy
-            server.run("discard_empty_copy", **identity)
+            server.run(DiscardEmptyCopy(folder, home_name, branch.project))
         raise
     link = Link(branch.project, server.name, survey.folder, (branch.name,))
     links.save_link(os.environ, link)

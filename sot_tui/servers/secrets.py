@@ -9,7 +9,6 @@ lazy from tempfile import TemporaryDirectory
 from sot_tui.agents import catalog
 from sot_tui.agents.project_rules import AgentInProject, DeniedFiles
 from sot_tui.base.errors import RefusedError, SotError, describe_error
-from sot_tui.base.json_values import JsonDecodingError, decode_value
 from sot_tui.base.records import Record
 from sot_tui.base.text import sanitize_line
 from sot_tui.command_types.copy_values import MAX_SECRET_BYTES, Secrets, Survey, SurveyQuestion
@@ -19,6 +18,7 @@ from sot_tui.servers import links, lost_copies
 from sot_tui.servers.links import Link
 from sot_tui.servers.surveying import digest_file
 lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.command_types.servers import RemovedSecrets, RemoveSecrets, SaveSecrets
 lazy from sot_tui.servers.connection import Server
 
 _MAX_LINE_CHARS = 1000
@@ -33,14 +33,6 @@ class CopiedFiles(Record):
     sendable: tuple[str, ...]
     others: tuple[str, ...]
     """Links, what is too large or too many, and what would lose a deny rule of the user's."""
-
-
-class _RemovalAnswer(Record):
-    """The fields of `RemovedSecrets`."""
-
-    removed: Secrets
-    kept: tuple[str, ...]
-    keeps_phone: bool
 
 
 def list_copied_files(project: str) -> CopiedFiles:
@@ -105,7 +97,7 @@ def send_secrets(server: Server, link: Link, agreed: Secrets) -> str:
     if not agreed.is_empty:
         target = push_settings.read_push_target(server.home, os.environ) if agreed.has_phone else None
         files = _read_files(link.project, agreed.files)
-        server.run("save_secrets", folder=link.copy, files=files, phone=target.url if target else "")
+        server.run(SaveSecrets(link.copy, tuple(files), phone=target.url if target else ""))
     copied = list_copied_files(link.project)
     declined = find_lacking_secrets(
         server.home, copied, server.survey(SurveyQuestion(link.copy, files=copied.sendable))
@@ -131,7 +123,7 @@ def take_back_secrets(server: Server) -> tuple[tuple[str, ...], tuple[str, ...]]
             if offered := _describe_offered_secrets(server.home, link):
                 remaining.append(f"{offered}, for {link.copy}: {describe_error(error)}")
             continue
-        if not answer.removed.is_empty:
+        if answer.removed and not answer.removed.is_empty:
             removed.append(f"{answer.removed.describe()}, from {link.copy} and its worktrees")
         remaining += answer.kept
         has_phone = answer.keeps_phone
@@ -141,15 +133,12 @@ def take_back_secrets(server: Server) -> tuple[tuple[str, ...], tuple[str, ...]]
     return tuple(map(sanitize, removed)), tuple(map(sanitize, remaining))
 
 
-def _remove_secrets_of_copy(server: Server, link: Link) -> _RemovalAnswer:
+def _remove_secrets_of_copy(server: Server, link: Link) -> RemovedSecrets:
     if lost_copies.is_copy_of_another_project(link, server.survey(SurveyQuestion(link.copy))):
         raise RefusedError("that folder is now the copy of another project")
-    try:
-        answer: _RemovalAnswer = decode_value(
-            _RemovalAnswer, server.run("remove_secrets", folder=link.copy), lenient=True
-        )
-    except JsonDecodingError as error:
-        raise RefusedError(f"what {server.name} sent is not understood: {error}") from error
+    answer = server.run(RemoveSecrets(link.copy))
+    if answer.removed is None:
+        raise RefusedError(f"what {server.name} sent is not understood")
     return answer
 
 

@@ -10,6 +10,7 @@ from sot_tui.git import repos, runner
 from sot_tui.git.merges import plan as plans, undo
 from sot_tui.servers import gone_branches, links, lost_copies, outcomes, settings
 from sot_tui.servers.links import Link
+lazy from sot_tui.command_types.servers import ReceiveBranch
 lazy from sot_tui.servers.connection import Server
 
 _MAX_UNDONE = 50
@@ -116,7 +117,7 @@ def _survey_branch(server: Server, link: Link, branch: ProjectBranch, *, sets_ow
 def _update_branch(server: Server, link: Link, update: BranchUpdate, before: Survey) -> None:
     if before.tip != update.commit:
         server.push(link.project, link.copy, update.commit)
-    server.run("receive_branch", update=update)
+    server.run(ReceiveBranch(update))
 
 
 def send_targets(server: Server, link: Link, name: str = "", *, sets_own_work_aside: bool = False) -> None:

@@ -22,6 +22,8 @@ from sot_tui.fleet.values.requests import KEYS
 from sot_tui.setup.doctor.finding import DoctorFinding, fault, ok
 lazy from sot_tui.agents.definition import AgentDefinition
 lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.command_types.answers import AnswerAgentRequest
+lazy from sot_tui.command_types.terminals import CreateRow, StopAgentTerminal
 
 COST_NOTICE = "this starts a session of {name} in an empty folder, and costs about three short requests to its model"
 PROMPT = (
@@ -52,7 +54,7 @@ class LiveAgentTest:
         try:
             self._start_session()
             need = self._poll_until(self._fetch_pending_permission_request, "it asked for no permission")
-            self._engine.run_command("answer_need", id=need["id"], text="The test is over. Just say OK.")
+            self._engine.run(AnswerAgentRequest(need["id"], text="The test is over. Just say OK."))
             agent = self._poll_until(self._fetch_agent_state_if_idle, "its turn did not end after the answer")
             findings.append(ok(what, f"a permission request was answered through its {need['door']}"))
             what = f"mail to {self._definition.key}"
@@ -70,7 +72,7 @@ class LiveAgentTest:
         finally:
             if self._row:
                 with suppress(RefusedError):
-                    self._engine.run_command("end_row", row=self._row, remove=True)
+                    self._engine.run(StopAgentTerminal(self._row, remove=True))
         return findings
 
     def _start_session(self) -> None:
@@ -89,10 +91,8 @@ class LiveAgentTest:
             argv = [*build_private_server_argv_prefix(definition.key, socket_path), *argv]
             paths.make_folder(self._home.disk, os.path.dirname(socket_path))
         join_script = '"$0" join && "$0" poll >/dev/null; exec "$@"'
-        command = ["/bin/sh", "-c", join_script, executable_path(), *argv]
-        self._row = self._engine.run_command(
-            "create_row", label="", root=self._folder, agent=catalog.SHELL.key, command=command
-        )["row"]
+        command = ("/bin/sh", "-c", join_script, executable_path(), *argv)
+        self._row = self._engine.run(CreateRow("", self._folder, catalog.SHELL.key, command=command)).row
 
     def _fetch_pending_permission_request(self) -> Mapping[str, Any] | None:
         """Return the test agent's request if it came through a hook or server; None while there is none.
@@ -112,7 +112,7 @@ class LiveAgentTest:
             ]
             if yes_numbers and open_secs and "trust this folder" in need["text"].lower():
                 with suppress(RefusedError):
-                    self._engine.run_command("answer_need", id=need["id"], numbers=yes_numbers[:1])
+                    self._engine.run(AnswerAgentRequest(need["id"], (yes_numbers[0],)))
             elif open_secs > _SCREEN_ONLY_SECS:
                 raise RefusedError(
                     f"no request came through its hook or server; the session stopped at: {need['title']}"

@@ -11,6 +11,7 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.client import rpc
 from sot_tui.client.machines import command_log, daemon_connection, handshake, ssh
 from sot_tui.client.machines.status import MachineUnreachable
+from sot_tui.command_types.prompts import SendPrompt
 from tests.machines.scripted_ssh import ATLAS, home, play, reply, welcome
 
 __all__ = ["home", "play"]
@@ -21,7 +22,7 @@ HOSTILE = "a\n\u202eb"
 
 def run(home, why_not_user=""):
     with daemon_connection.RemoteDaemonConnection(home, os.environ, ATLAS, lambda: why_not_user) as session:
-        return session.run_command("send_prompt")
+        return session.run(SendPrompt("a", "Go on"))
 
 
 def outcome(number=2, *, good=True, sentence=""):
@@ -34,7 +35,7 @@ def test_command_from_an_agent_is_refused_and_logged_on_one_line(home, play):
         run(home, HOSTILE)
     (line,) = Path(paths.events_log_path(os.environ)).read_text().splitlines()
     assert "refused" in line
-    assert run(home)["good"]
+    assert run(home).succeeded
 
 
 @pytest.mark.parametrize(

@@ -41,7 +41,7 @@ def atlas(monkeypatch):
     monkeypatch.setattr(ssh, "read_installed_version", lambda *_, **__: "")
     monkeypatch.setattr(RemoteDaemonConnection, "connect", lambda _: SimpleNamespace(version="1"))
     monkeypatch.setattr(RemoteDaemonConnection, "daemon", SimpleNamespace(session=""), raising=False)
-    for method in ("send_request", "run_command", "fetch_attention_items"):
+    for method in ("send_request", "_send_command", "fetch_attention_items"):
         monkeypatch.setattr(RemoteDaemonConnection, method, answer)
     return state
 
@@ -144,6 +144,7 @@ def test_name_goes_to_another_machine_only_if_it_cannot_be_meant_here(run):
 def test_remote_spawn_needs_a_folder_and_gives_back_an_undelivered_task(run, atlas):
     assert run("spawn", "atlas:")[0] == run("spawn", "atlas:src", "--endpoint", "x")[0] == 2
     atlas.reply = {
+        "good": True,
         "sentence": "Started\rhidden",
         "row": "a\rb",
         "warnings": ["a\rb"],

@@ -7,8 +7,10 @@ import pytest
 from sot_tui.base.errors import RefusedError
 from sot_tui.cli import dispatch
 from sot_tui.cli.commands.worktree import merge, merge_fleet, merge_selection, merge_undo
+from sot_tui.client.command import CommandOutcome
 from sot_tui.client.machines.ssh import TERMINAL_VARIABLE
 from sot_tui.comm import registry
+from sot_tui.command_types.merges import MergeUndoPreview
 from sot_tui.fleet import labels
 from sot_tui.fleet.values.engine import ServiceFailure
 from sot_tui.git.checks.results import CheckState, WorkCheck
@@ -178,8 +180,8 @@ def test_agent_is_prompted_to_fix_a_failure_only_on_request(command):
 )
 def test_undo_plan_says_that_the_engine_will_resume_agents_and_the_undo_does_so(command, monkeypatch, facts, act):
     engine = SimpleNamespace(
-        send_request=(lambda *_, **__: {"outcome": {"facts": facts}}) if facts else raising(RefusedError("Too old")),
-        run_command=lambda name, **_: command.acts.append(name) or {"sentence": "Undid it"},
+        ask=(lambda _: MergeUndoPreview(facts=facts)) if facts else raising(RefusedError("Too old")),
+        run=lambda undo: command.acts.append(undo.spec.name) or CommandOutcome(True, "Undid it"),
     )
     monkeypatch.setattr(merge_undo, "find_engine_for_user", lambda *_: engine)
     assert (command.run("--undo", b"n\n"), command.run("--undo --dry-run")) == ((1,), (0,))

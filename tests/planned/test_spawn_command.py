@@ -11,6 +11,7 @@ from sot_tui.base.json_values import encode_value
 from sot_tui.cli.commands import despawn, spawn
 from sot_tui.cli.shared import engine_start
 from sot_tui.cli.shared.planned import command as planning, question as asking
+from sot_tui.client.blocking import BlockingClient
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.client import TaskPlan
 from sot_tui.fleet.planned import task_file
@@ -32,16 +33,17 @@ TASKS = (make_task("a"), make_task("b\x1b\nforged"))
 READING = ListReport(TaskList(), (ListLine(1, "a"), ListLine(2, "b")), "Left out\x1b\nforged")
 
 
-class Engine:
+class Engine(BlockingClient):
     """Stands for the daemon, and for a user at a terminal who gives `answers`."""
 
     def __init__(self):
+        self.name = "the daemon"
         self.endpoint = "socket"
         self.writes = []
         self.answers = []
         self.plan = {"tasks": TASKS, "warnings": (PlanWarning(TRUST.topic, "It asks\x1b\nforged"),), "reading": READING}
 
-    def run_command(self, name, **fields):
+    def _send_command(self, name, fields):
         self.writes += [(name, fields)] * (not fields.get("preview"))
         return encode_value(TaskPlan(True, "Fine\x1b\nforged", shown_text="Text\x1b", **self.plan))
 
@@ -116,8 +118,8 @@ def test_spawn_plans_nothing_for_an_unclear_request(daemon, words, fields, plan,
 
 
 def test_spawn_fails_if_the_plan_cannot_be_read(daemon):
-    daemon.run_command = lambda *_, **__: {"sentence": 1}
-    with pytest.raises(SotError, match="could not be read"):
+    daemon._send_command = lambda *_, **__: {"sentence": 1}
+    with pytest.raises(SotError, match="not understood"):
         daemon.spawn("--yes")
 
 
@@ -133,7 +135,7 @@ def test_despawn_cancels_only_the_named_task_and_never_takes_an_agent_for_a_list
     tasks = tuple(task_file.StoredTask(make_task(name)) for name in "ab")
     task_file.TASK_FILE.save(get_current_comm_home().disk, os.environ, task_file.TaskFileContents(tasks))
     despawn.main(["shop/b"])
-    assert daemon.writes == [("cancel_task", {"id": "task:b", "whole_list": False})]
+    assert daemon.writes == [("cancel_task", {"id": "task:b"})]
     with pytest.raises(RefusedError, match="no planned task"):
         despawn.main(["shop/c", "--list"])
 

@@ -14,6 +14,7 @@ from sot_tui.cli.shared import agent_lookup, attaching
 from sot_tui.client import replying, routes
 from sot_tui.comm import questions, registry
 from sot_tui.comm.home import get_current_comm_home
+from sot_tui.command_types.prompts import AttachmentReport
 from sot_tui.fleet import notice_policy
 from sot_tui.fleet.planned import task_file
 from sot_tui.fleet.queries import turn_progress
@@ -61,7 +62,7 @@ def test_ambiguous_command_sends_nothing(run, engine, sent, words):
 def test_zero_is_a_literal_answer_to_an_open_question(run, engine):
     engine.needs = [need(words="Your answer")]
     run("answer", "n1", "0")
-    assert engine.commands == [("answer_need", {"id": "n1", "numbers": [], "text": "0"})]
+    assert engine.commands == [("answer_need", {"id": "n1", "text": "0"})]
 
 
 def test_user_answers_through_the_engine_even_from_a_joined_shell(run, engine, monkeypatch):
@@ -108,8 +109,8 @@ def test_task_from_the_agents_own_session_is_sent_by_the_user(run, engine, capfd
 
 
 def test_note_about_a_mentioned_file_is_harmless(capfd):
-    for reply in (RefusedError("a\rb"), {"sentence": "a\rb"}):
-        attaching.upload_attachments(Mock(**{"run_command.side_effect": [reply]}), "See @cart.py")
+    for reply in (RefusedError("a\rb"), AttachmentReport(True, "a\rb")):
+        attaching.upload_attachments(Mock(**{"run.side_effect": [reply]}), "See @cart.py")
     err = capfd.readouterr().err
     assert (err.count("note: "), "\r" in err) == (2, False)
 
@@ -191,9 +192,9 @@ def test_task_is_a_prompt_only_from_the_user_to_an_agent_that_takes_one(
 def test_attachment_that_the_agent_cannot_take_is_refused(tmp_path):
     (tmp_path / "a.txt").write_text("a")
     text = attaching.append_attachments("See", SimpleNamespace(options=[(attaching.ATTACH, f"{tmp_path}/a.txt")]))
-    for reply in (RefusedError("No"), {"as_paths": True, "sentence": "No"}):
+    for reply in (RefusedError("No"), AttachmentReport(True, "No", as_paths=True)):
         with pytest.raises(RefusedError, match="No"):
-            attaching.upload_attachments(Mock(**{"run_command.side_effect": [reply]}), text)
+            attaching.upload_attachments(Mock(**{"run.side_effect": [reply]}), text)
 
 
 @pytest.mark.parametrize(("root", "reason"), [("", "has no folder"), ("/none", "run the command there")])

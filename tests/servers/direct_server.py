@@ -7,6 +7,7 @@ import pytest
 
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.command_types.copy_values import SurveyQuestion
+from sot_tui.command_types.servers import CreateCopy, ReceiveBranch
 from sot_tui.git.copies import ProjectCopy
 from sot_tui.git.merges.context import MergeContext
 from sot_tui.servers import creating, first_copy, links, receiving, sending, surveying
@@ -30,13 +31,15 @@ class DirectServer(Server):
     def survey(self, question):
         return surveying.survey_folder(self.home, self.machine.env, question, ())
 
-    def run(self, command, /, **fields):
-        if command == "receive_branch":
+    def run(self, command):
+        if isinstance(command, ReceiveBranch):
             context = MergeContext(self.home, lambda: (), None, lambda _: None, "the user")
-            return receiving.receive_branch(context, fields["update"])
-        folder = surveying.resolve_folder(fields.pop("folder"), self.machine.env)
-        copy = ProjectCopy(fields.pop("home"), fields.pop("project"))
-        return getattr(creating, command)(folder, copy, **fields)
+            return receiving.receive_branch(context, command.update)
+        folder = surveying.resolve_folder(command.folder, self.machine.env)
+        copy = ProjectCopy(command.home, command.project)
+        if isinstance(command, CreateCopy):
+            return creating.create_copy(folder, copy, object_format=command.object_format)
+        return creating.discard_empty_copy(folder, copy)
 
     def sh(self, script, at=None):
         """Run a script, by default in the project. `save FILE [TEXT]` commits a file."""

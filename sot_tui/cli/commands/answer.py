@@ -21,6 +21,7 @@ from sot_tui.comm.home import get_current_comm_home
 from sot_tui.identity import operators, session_identity
 lazy from sot_tui.client.machines.daemon_connection import RemoteDaemonConnection
 lazy from sot_tui.client.machines.stored import RemoteMachine
+lazy from sot_tui.command_types.answers import AnswerAgentRequest
 
 USAGE = """\
 Examples:
@@ -98,7 +99,7 @@ def _answer_as_user(engine: LocalEngineClient | RemoteDaemonConnection, need_id:
         ):
             raise options.CommandLineError("a permission takes a number, or --text to deny it with a reason")
         text = words
-    print_result(sanitize_line(engine.run_command("answer_need", id=need_id, numbers=numbers, text=text)["sentence"]))
+    print_result(sanitize_line(engine.run(AnswerAgentRequest(need_id, tuple(numbers), text)).message))
     return ExitCode.OK
 
 

@@ -17,6 +17,7 @@ from sot_tui.cli.shared.engine_start import start_service_for_person
 from sot_tui.client.local_engine import LocalEngineClient
 from sot_tui.comm.home import get_current_comm_home
 lazy from sot_tui.client.machines.stored import RemoteMachine
+lazy from sot_tui.command_types.answers import SetAwayMode
 
 USAGE = """\
 Examples:
@@ -41,7 +42,7 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
     home = get_current_comm_home()
     others = MultiMachineQuery(
         home,
-        lambda session: session.run_command("set_away", away=away),
+        lambda session: {"message": session.run(SetAwayMode(away)).message},
         on,
         local_only=args.has_option("--local"),
         why_not_user=partial(explain_why_caller_is_not_user, home),
@@ -50,7 +51,7 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
     if not on:
         try:
             start_service_for_person(home)
-            print_result(LocalEngineClient(home, os.environ).run_command("set_away", away=away)["sentence"])
+            print_result(LocalEngineClient(home, os.environ).run(SetAwayMode(away)).message)
         except RefusedError as error:
             failure = error
     replies = others.collect_replies()
@@ -60,7 +61,7 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
                 sanitize_line(f"warning: away mode is unchanged on {reply.machine.name}: {reply.error.message}")
             )
         else:
-            print_result(sanitize_line(f"On {reply.machine.name}: {reply.payload['sentence']}"))
+            print_result(sanitize_line(f"On {reply.machine.name}: {reply.payload['message']}"))
     if failure:
         raise RefusedError(f"away mode is unchanged here: {failure.message}") if replies else failure
     return ExitCode.OK

@@ -22,6 +22,7 @@ from sot_tui.fleet.planned import task_file
 from sot_tui.fleet.roster import get_roster
 from sot_tui.spawn import despawning
 lazy from sot_tui.cli.shared import agent_lookup
+lazy from sot_tui.command_types.planned import CancelTask
 lazy from sot_tui.fleet import labels
 lazy from sot_tui.fleet.agent_view import AgentView
 lazy from sot_tui.fleet.reading.current import read_fleet
@@ -84,8 +85,8 @@ def _cancel_planned_task(home: CommHome, name: str, *, whole_list: bool) -> bool
             # A title of one word could also be an agent's address, which wins.
             if task.listed_as == name or (titled == [task] and not names.is_valid_handle(name)):
                 engine = LocalEngineClient(home, os.environ)
-                outcome = engine.run_command("cancel_task", id=task.id, whole_list=whole_list)
-                print_result(sanitize_line(outcome["sentence"]))
+                outcome = engine.run(CancelTask(task.id, whole_list))
+                print_result(sanitize_line(outcome.message))
                 return True
     return False
 

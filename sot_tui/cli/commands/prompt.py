@@ -4,8 +4,6 @@ import os
 import time
 from contextlib import ExitStack
 
-from msgspec.structs import asdict
-
 from sot_tui.agents.prompts.prompt_file import read_prompt_file
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode, RefusedError, UsageError
@@ -17,8 +15,9 @@ from sot_tui.cli.shared.engine_start import start_service_for_person
 from sot_tui.client.local_engine import NO_ENGINE, LocalEngineClient
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.fleet.planned.conditions import StartCondition, format_condition, parse_condition
-lazy from sot_tui.client.machines.daemon_connection import RemoteDaemonConnection
+lazy from sot_tui.client.blocking import BlockingClient
 lazy from sot_tui.client.machines.stored import RemoteMachine
+lazy from sot_tui.command_types.prompts import InterruptTurn, SendPrompt, SetPromptQueuePaused
 
 USAGE = """\
 Examples:
@@ -64,9 +63,9 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
             if _has_prompt(args):
                 _send_prompt(engine, to, args, when)
             elif args.has_option("--resume"):
-                print_result(sanitize_line(engine.run_command("pause_queue", to=to, paused=False)["sentence"]))
+                print_result(sanitize_line(engine.run(SetPromptQueuePaused(to, paused=False)).message))
             else:
-                print_result(sanitize_line(engine.run_command("interrupt_turn", to=to)["sentence"]))
+                print_result(sanitize_line(engine.run(InterruptTurn(to)).message))
     except RefusedError as refused:
         return report_failure(f"sot-tui prompt: {sanitize_line(refused.message)}")
     return ExitCode.OK
@@ -93,9 +92,7 @@ def _check_arguments(args: options.ParsedArgs) -> StartCondition:
     return parse_condition(values.get("--when", ""), time.time())
 
 
-def _send_prompt(
-    engine: LocalEngineClient | RemoteDaemonConnection, to: str, args: options.ParsedArgs, when: StartCondition
-) -> None:
+def _send_prompt(engine: BlockingClient, to: str, args: options.ParsedArgs, when: StartCondition) -> None:
     """Hand the prompt to the engine, and print the outcome.
 
     Attachments are uploaded before `--interrupt` takes effect, so a failed upload leaves the agent's turn running.
@@ -105,22 +102,20 @@ def _send_prompt(
     text = text.encode("utf-8", "replace").decode()
     attach = attaching.upload_attachments(engine, text, to=to)
     if args.has_option("--interrupt"):
-        stopped = engine.run_command("interrupt_turn", to=to)
+        stopped = engine.run(InterruptTurn(to))
         if not args.has_option("--json"):
-            print_result(sanitize_line(stopped["sentence"]))
-    outcome = engine.run_command("send_prompt", to=to, text=text, attach=attach, when=asdict(when))
-    message = outcome["sentence"]
+            print_result(sanitize_line(stopped.message))
+    outcome = engine.run(SendPrompt(to, text, attach=attach, when=when))
+    message = outcome.message
     if when.kind:
         message += f", to be sent {format_condition(when, time.time())}"
     if args.has_option("--json"):
-        print_json({"id": outcome.get("id"), "delivered": outcome.get("delivered"), "text": message})
+        print_json({"id": outcome.id, "delivered": outcome.delivered, "text": message})
     else:
         print_result(sanitize_line(message))
 
 
-def _find_recipient(
-    name: str, on: RemoteMachine | None, connections: ExitStack
-) -> tuple[LocalEngineClient | RemoteDaemonConnection, str]:
+def _find_recipient(name: str, on: RemoteMachine | None, connections: ExitStack) -> tuple[BlockingClient, str]:
     """Return the client for the named agent's machine, and the key by which that machine knows the agent."""
     home = get_current_comm_home()
     remote = remote_agents.find_remote_agent(home, name, on)

@@ -2,8 +2,6 @@
 
 import os
 
-from msgspec.structs import asdict
-
 from sot_tui.agents import catalog
 from sot_tui.agents.prompts import syntax
 from sot_tui.agents.prompts.attachments import AttachmentStore
@@ -14,8 +12,9 @@ from sot_tui.cli.shared.console import print_stderr
 from sot_tui.client.local_engine import LocalEngineClient
 from sot_tui.comm.home import get_current_comm_home
 lazy from sot_tui.base.options import ParsedArgs
-lazy from sot_tui.client.machines.daemon_connection import RemoteDaemonConnection
+lazy from sot_tui.client.blocking import BlockingClient
 lazy from sot_tui.client.machines.stored import RemoteMachine
+lazy from sot_tui.command_types.prompts import CheckAttachments, PromptTarget, UploadAttachment
 
 ATTACH = "--attach"
 
@@ -45,7 +44,7 @@ def read_task(args: ParsedArgs, machine: RemoteMachine | None = None) -> str:
     return f"{task} {tags}"
 
 
-def upload_attachments(engine: LocalEngineClient | RemoteDaemonConnection, text: str, **target: str) -> bool:
+def upload_attachments(engine: BlockingClient, text: str, **target: str) -> bool:
     """Give the engine the copies that it lacks, and return whether to ask it to attach. `target` is a `PromptTarget`.
 
     An attachment that the agent cannot take is refused. A mention only gets a note, since it is also a word.
@@ -53,19 +52,18 @@ def upload_attachments(engine: LocalEngineClient | RemoteDaemonConnection, text:
     if not syntax.find_references(text):
         return syntax.has_quotation(text)  # which would otherwise be taken for somebody else's words
     try:
-        report = engine.run_command("check_attachments", target=target, text=text)
+        report = engine.run(CheckAttachments(PromptTarget(**target), text))
     except RefusedError as refused:
         if syntax.list_attachments(text):
             raise
         print_stderr(f"note: mentioned files are not attached: {sanitize_line(refused.message)}")
         return False
-    if report.get("as_paths"):
-        raise RefusedError(f"{report['sentence']}. Nothing was sent; name the file in the text instead")
-    if report["sentence"]:
-        print_stderr(f"note: {sanitize_line(report['sentence'])}")
-    missing = report.get("missing")
-    for part in _open_store().split_for_upload(text, missing if isinstance(missing, list) else ()):
-        engine.run_command("upload_attachment", part=asdict(part))
+    if report.as_paths:
+        raise RefusedError(f"{report.message}. Nothing was sent; name the file in the text instead")
+    if report.message:
+        print_stderr(f"note: {sanitize_line(report.message)}")
+    for part in _open_store().split_for_upload(text, report.missing):
+        engine.run(UploadAttachment(part))
     return True
 
 

@@ -15,6 +15,7 @@ lazy from subprocess import Popen
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.text import sanitize_line
 from sot_tui.client import rpc
+from sot_tui.client.blocking import BlockingClient
 from sot_tui.client.machines import command_log, handshake, ssh, untrusted
 from sot_tui.client.machines.ssh import read_ssh_timeouts
 from sot_tui.client.machines.status import MachineUnreachable
@@ -42,7 +43,7 @@ class RequestRefused(RefusedError):
         self.code = code
 
 
-class RemoteDaemonConnection:
+class RemoteDaemonConnection(BlockingClient):
     """A connection to the daemon on one other machine. Use it in a `with` block, or call `close`."""
 
     def __init__(
@@ -67,6 +68,7 @@ class RemoteDaemonConnection:
         self._login_secs = login_secs
         self._response_secs = response_secs
         self.machine = machine
+        self.name = machine.name
         self._serve_command = serve_command
         self.daemon = handshake.RemoteDaemonInfo(version="", host="", session="")
         self.program = ""
@@ -119,7 +121,6 @@ class RemoteDaemonConnection:
         return sanitize_line(message.partition("\n")[0], _MAX_WARNING_CHARS) if prefix else ""
 
     def send_request(self, op: str, **payload: object) -> dict[str, Any]:
-        """Send a request and return the response's payload."""
         self.connect()
         response = rpc.DaemonResponse(self._send_and_read_response(op, payload, self._response_secs))
         if response.error_message:
@@ -150,11 +151,7 @@ class RemoteDaemonConnection:
                 return {"away": page.get("away") is True, "needs": needs}
         raise MachineUnreachable("its list of requests does not end")
 
-    def run_command(self, name: str, /, **fields: object) -> dict[str, Any]:
-        """Run a remote command at most once, as the user, and return its outcome. Raises RefusedError on failure.
-
-        In the outcome, `good` says whether the command succeeded, and `sentence` is the message for the user.
-        """
+    def _send_command(self, name: str, fields: dict[str, Any]) -> object:
         reason = self._why_not_user()
         if reason:
             command_log.log_command(self._home, self._environ, self.machine, name, f"refused: {reason}")

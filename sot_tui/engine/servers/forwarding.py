@@ -9,10 +9,9 @@ from collections.abc import Sequence
 
 from sot_tui.agents.prompts.attachments import AttachmentStore
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.json_values import JsonDecodingError, decode_value, encode_command
 from sot_tui.base.plurals import pluralize
 from sot_tui.command_types.copy_values import SurveyQuestion
-from sot_tui.engine.client import PlanTasks, TaskPlan
+from sot_tui.engine.client import PlanTasks, TaskPlan, UploadAttachment
 from sot_tui.fleet.planned.warnings import servers as server_warnings
 from sot_tui.fleet.planned.warnings.project import BASE_FAILS, BASE_LACKS, FILES, NOT_APPROVED, SETUP
 from sot_tui.servers import first_copy, guards, links, plan_warnings, secrets, sending
@@ -87,7 +86,7 @@ def _upload_attachments(server: Server, tags: Sequence[str]) -> None:
     store = AttachmentStore(server.home.disk, os.environ)
     for tag in tags:
         for part in store.split_for_upload(tag, tags):
-            server.run("upload_attachment", part=part)
+            server.run(UploadAttachment(part))
 
 
 def _translate_paths(request: PlanTasks, link: Link, root: str) -> PlanTasks:
@@ -101,12 +100,7 @@ def _translate_paths(request: PlanTasks, link: Link, root: str) -> PlanTasks:
 
 
 def _request_plan(server: Server, request: PlanTasks) -> TaskPlan:
-    fields = encode_command(request)
-    reply = server.ask("plan_tasks", **fields) if request.preview else server.run("plan_tasks", **fields)
-    try:
-        plan: TaskPlan = decode_value(TaskPlan, reply, lenient=True)
-    except JsonDecodingError as error:
-        raise RefusedError(f"the plan from {server.name} could not be read: {error}") from error
+    plan = server.ask(request) if request.preview else server.run(request)
     if not plan.succeeded:
         raise RefusedError(f"On {server.name}: {plan.message}")
     return plan

@@ -6,7 +6,6 @@ with documented commands, sent as any script would send them.
 
 from collections.abc import Callable, Mapping
 
-from sot_tui.base import json_values
 from sot_tui.base.errors import SotError
 from sot_tui.client.local_engine import BRIEF_SECS, LocalEngineClient
 from sot_tui.engine.client import Command, DeleteDraft, SaveDraft, SaveReviewComment
@@ -46,7 +45,4 @@ class OutdatedClient:
             return command.build_failure(error.message)
 
     def _send_as_script[T](self, command: Command[T]) -> T:
-        engine = LocalEngineClient(self._home, self._environ, BRIEF_SECS)
-        outcome = engine.run_command(command.spec.name, **json_values.encode_command(command))
-        result: T = json_values.decode_value(command.spec.result, outcome, lenient=True)
-        return result
+        return LocalEngineClient(self._home, self._environ, BRIEF_SECS).run(command)

@@ -29,6 +29,7 @@ from sot_tui.git.confinement.system import SystemConfinement
 from sot_tui.setup import services
 from sot_tui.setup.doctor.finding import DoctorFinding, FindingLevel, fault, ok
 from sot_tui.setup.self_test import stand_in_agent
+lazy from sot_tui.command_types.terminals import CreateRow, StopAgentTerminal
 
 TIME_LIMIT_SECS = 15.0
 """For all proofs together. With the clean-up, the command takes less than 20 s."""
@@ -176,9 +177,8 @@ class SelfTest:
             str(2 * TIME_LIMIT_SECS),
             program.executable_path(),
         ]
-        self._row = self._create_engine_client().run_command(
-            "create_row", label="", root=self._project, agent=catalog.SHELL.key, command=command
-        )["row"]
+        request = CreateRow("", self._project, catalog.SHELL.key, command=tuple(command))
+        self._row = self._create_engine_client().run(request).row
         self._clean_up.callback(self._remove_terminal)
         self._get_step_output_or_raise(stand_in_agent.STARTED, "its program did not start")
         return "its program runs on a pseudo-terminal"
@@ -257,9 +257,8 @@ class SelfTest:
 
     def _remove_terminal(self) -> None:
         with suppress(SotError):  # its program also exits when the folder is removed
-            self._create_engine_client(CLEAN_UP_SHARE * TIME_LIMIT_SECS).run_command(
-                "end_row", row=self._row, remove=True
-            )
+            engine = self._create_engine_client(CLEAN_UP_SHARE * TIME_LIMIT_SECS)
+            engine.run(StopAgentTerminal(self._row, remove=True))
 
 
 def _stop_daemon(daemon: subprocess.Popen[bytes]) -> None:

@@ -21,7 +21,8 @@ SEND = """
 import os, sys
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.client.local_engine import LocalEngineClient
-LocalEngineClient(get_current_comm_home(), os.environ).run_command("send", to="asker", text=sys.argv[1])
+from sot_tui.command_types.mail import SendMessage
+LocalEngineClient(get_current_comm_home(), os.environ).run(SendMessage("asker", sys.argv[1]))
 """
 
 

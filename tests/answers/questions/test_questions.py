@@ -13,6 +13,7 @@ from sot_tui.client import replying
 from sot_tui.client.local_engine import EngineRefusal, LocalEngineClient
 from sot_tui.comm import mounts, questions
 from sot_tui.comm.home import ensure_comm_home, get_current_comm_home
+from sot_tui.command_types.mail import SendMessage
 from sot_tui.fleet import needs, open_questions
 from sot_tui.fleet.values.fleet import Fleet
 from sot_tui.fleet.values.mail import InboxSummary
@@ -55,7 +56,7 @@ def test_ask_prints_only_the_id_and_tells_an_agent_that_the_answer_wakes_it(pair
 def test_refusal_that_callers_handle_has_a_code(machine):
     def send_as_user(to):
         with pytest.raises(EngineRefusal) as refusal:
-            LocalEngineClient(get_current_comm_home(), os.environ).run_command("send", to=to, text="hello")
+            LocalEngineClient(get_current_comm_home(), os.environ).run(SendMessage(to, "hello"))
         return refusal.value.code
 
     assert send_as_user("a") == "not_running"

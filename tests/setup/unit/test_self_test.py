@@ -35,9 +35,9 @@ class Engine:
         self.agents = agents
         self.commands = []
 
-    def run_command(self, name, **_):
-        self.commands.append(name)
-        return {"row": "ws-test"}
+    def run(self, command):
+        self.commands.append(command.spec.name)
+        return SimpleNamespace(row="ws-test")
 
     def fetch_attention_items(self):
         return {"needs": self.needs}
@@ -101,12 +101,12 @@ def run_self_test(monkeypatch):
             listener.listen()
             return SimpleNamespace(poll=lambda: None, wait=int, terminate=lambda: engine.commands.append("stop"))
 
-        def create_row(name, **_):
+        def create_row(command):
             for step, (code, output) in steps.items():
                 write(f"{folders[0]}/project/{step}", f'{{"code": {code}, "output": "{output} {folders[0]}"}}')
-            return Engine.run_command(engine, name)
+            return Engine.run(engine, command)
 
-        engine.run_command = create_row
+        engine.run = create_row
         monkeypatch.setattr(proofs, "subprocess", SimpleNamespace(Popen=start_daemon, DEVNULL=None))
         monkeypatch.setattr(proofs, "LocalEngineClient", lambda *_: engine)
         monkeypatch.setattr(proofs, "CommHome", lambda path: CommHome(path, clock=JumpingClock()))

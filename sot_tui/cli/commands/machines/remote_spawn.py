@@ -12,6 +12,7 @@ from sot_tui.client.machines.stored import RemoteMachine
 from sot_tui.spawn.spawning import SpawnRequest, TerminalCommandFailure, TerminalCommandSuccess
 lazy from sot_tui.client.machines.daemon_connection import RemoteDaemonConnection
 lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.command_types.terminals import CreateRow
 
 
 def split_folder_and_machine(home: CommHome, text: str, on: RemoteMachine | None) -> tuple[str, RemoteMachine | None]:
@@ -39,23 +40,21 @@ def spawn_on_machine(
             if request.arguments is None and remembered:
                 arguments = sanitize_line(" ".join(remembered))
                 notes = (f"note: using the remembered arguments {arguments} (a bare -- clears them)",)
-            started = session.run_command(
-                "create_row",
+            command = CreateRow(
                 label=request.label,
                 root=folder,
                 agent=request.agent,
                 agent_name=request.name,
                 task=request.task,
                 account=request.account,
-                arguments=remembered if request.arguments is None else request.arguments,
+                arguments=tuple(remembered if request.arguments is None else request.arguments),
             )
+            started = session.run(command)
     except SotError as error:
         return TerminalCommandFailure(f"FAILED: {error.message}", notes, undelivered_task=request.task)
-    warnings = started.get("warnings")
-    if isinstance(warnings, list):
-        notes += tuple(f"warning: {sanitize_line(str(text))}" for text in warnings)
-    row = sanitize_line(get_str(started, "row"))
-    return TerminalCommandSuccess(f"On {machine.name}: {sanitize_line(started['sentence'])} (terminal {row}).", notes)
+    notes += tuple(f"warning: {sanitize_line(text)}" for text in started.warnings)
+    row = sanitize_line(started.row)
+    return TerminalCommandSuccess(f"On {machine.name}: {sanitize_line(started.message)} (terminal {row}).", notes)
 
 
 def resolve_remote_folder_and_args(session: RemoteDaemonConnection, request: SpawnRequest) -> tuple[str, list[str]]:

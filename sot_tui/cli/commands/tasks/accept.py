@@ -10,6 +10,7 @@ from sot_tui.fleet.status.attention import find_proposal
 from sot_tui.git import changes
 from sot_tui.git.reviews.store import ReviewStore
 lazy from sot_tui.client.local_engine import LocalEngineClient
+lazy from sot_tui.command_types.lifecycle import AcceptTask
 lazy from sot_tui.fleet.overview import AgentListEntry
 lazy from sot_tui.fleet.values.fleet import Fleet
 
@@ -48,7 +49,7 @@ def _accept(engine: LocalEngineClient, fleet: Fleet, line: AgentListEntry) -> st
     if seen.tree != snapshot.tree:
         problem = "its files have changed since you saw them" if seen.tree else "you have not seen its work"
         raise RefusedError(f"{line.name} is not accepted: {problem}. To read it: sot-tui show {name}")
-    send_decision(engine, "accept_task", line, version=snapshot.require_version())
+    send_decision(engine, AcceptTask(line.agent.id, snapshot.require_version()), line)
     if task.is_blocked:
         return f"Accepted {line.name}, but it cannot land: {task.reason}"
     if not snapshot.to_git_status_summary().can_merge:

@@ -14,6 +14,7 @@ from sot_tui.cli.shared.engine_start import start_service_for_person
 from sot_tui.client.local_engine import LocalEngineClient
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.fleet.status.attention import find_proposal
+lazy from sot_tui.command_types.lifecycle import AcceptTask, RejectTask, ReopenTask
 lazy from sot_tui.fleet.lifecycle.phases import Phase
 lazy from sot_tui.fleet.overview import AgentListEntry
 lazy from sot_tui.fleet.values.fleet import Fleet
@@ -68,13 +69,15 @@ class DecisionCommand(Record):
         is_rejected = decision is not None and bool(decision.rejected_version)
         if decision is None or is_rejected != (self.command == "reject"):
             raise RefusedError(f"{line.name} is not {self.phase.label}")
-        send_decision(engine, "reopen_task", line)
+        send_decision(engine, ReopenTask(line.agent.id), line)
         return f"{line.name} is no longer {self.phase.label}"
 
 
-def send_decision(engine: LocalEngineClient, command: str, line: AgentListEntry, **fields: object) -> None:
+def send_decision(
+    engine: LocalEngineClient, command: AcceptTask | RejectTask | ReopenTask, line: AgentListEntry
+) -> None:
     """Raises RefusedError, with the task's name before the engine's reason."""
     try:
-        engine.run_command(command, agent=line.agent.id, **fields)
+        engine.run(command)
     except RefusedError as refused:
         raise RefusedError(f"{line.name}: {refused.message}") from refused

@@ -6,6 +6,8 @@ from sot_tui.cli.commands.tasks.decisions import DecisionCommand, send_decision
 from sot_tui.fleet.lifecycle.phases import Phase
 from sot_tui.fleet.status.attention import find_proposal
 lazy from sot_tui.client.local_engine import LocalEngineClient
+lazy from sot_tui.command_types.lifecycle import RejectTask
+lazy from sot_tui.command_types.planned import DeclineProposal
 lazy from sot_tui.fleet.overview import AgentListEntry
 lazy from sot_tui.fleet.values.fleet import Fleet
 
@@ -30,11 +32,11 @@ def _reject(engine: LocalEngineClient, fleet: Fleet, line: AgentListEntry) -> st
     name = shell_quote(line.name)
     proposal = find_proposal(fleet, line.agent)
     if proposal:
-        engine.run_command("decline_proposal", id=proposal.id)
+        engine.run(DeclineProposal(proposal.id))
         return f"Declined the list that {line.name} proposed"
     if line.agent.planned_task:
         raise RefusedError(f"{line.name} has not started. To cancel it: sot-tui despawn {name}")
     if line.task_status is None:
         raise RefusedError(f"{line.name} has no work to reject. To end it: sot-tui despawn {name}")
-    send_decision(engine, "reject_task", line)
+    send_decision(engine, RejectTask(line.agent.id), line)
     return f"Rejected {line.name}. Nothing is deleted. To take that back: sot-tui reject {name} --undo"

@@ -8,7 +8,6 @@ from typing import NamedTuple
 
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode, RefusedError, UnreadableError
-from sot_tui.base.json_values import encode_value
 from sot_tui.base.program import shell_quote
 from sot_tui.base.text import sanitize_lines
 from sot_tui.cli.commands.worktree.asking import find_engine_for_user
@@ -27,6 +26,8 @@ from sot_tui.screens.merges.obstacle_text import describe_way_on
 from sot_tui.screens.results.page import PagePart, PageRow, TaskPage, lay_out_page
 from sot_tui.screens.widgets.lines import StyledTextSpan
 lazy from sot_tui.client.local_engine import LocalEngineClient
+lazy from sot_tui.command_types.answers import MarkTurnSeen
+lazy from sot_tui.command_types.reviews import MarkChangesReviewed
 lazy from sot_tui.fleet.overview import AgentListEntry
 lazy from sot_tui.screens.window_state import MachineState
 
@@ -75,7 +76,7 @@ def main(argv: list[str]) -> int:
         _print_answer(machine, line, page)
     if engine and line.agent.has_unseen_result(machine.now()):
         with suppress(RefusedError):  # it only stays listed as new
-            engine.run_command("clear_done", handle=line.agent.wire_key)
+            engine.run(MarkTurnSeen(line.agent.wire_key))
     return ExitCode.OK
 
 
@@ -135,7 +136,7 @@ def _print_task(machine: MachineState, line: AgentListEntry, page: TaskPage, eng
     else:
         write_stdout(_format_plain_page(heading, parts, diff_rows))
     if engine and seen:
-        engine.run_command("mark_changes_seen", folder=line.folder, version=encode_value(seen))
+        engine.run(MarkChangesReviewed(line.folder, seen))
         if is_typed_at_terminal():
             _suggest_next_commands(line)
 

@@ -15,6 +15,9 @@ from sot_tui.git.decisions.decision_file import DECISION_FILE
 from sot_tui.git.merges.context import MergeFailureReason, MergeResult
 from sot_tui.identity import user_check
 lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.command_types.mail import SendMessage
+lazy from sot_tui.command_types.merges import SendBackTasks, TaskToSendBack
+lazy from sot_tui.command_types.prompts import SendPrompt
 lazy from sot_tui.fleet.agent_view import AgentView
 lazy from sot_tui.identity.session_identity import SessionIdentity
 
@@ -24,12 +27,11 @@ def send_back_in_order(home: CommHome, staying: Sequence[tuple[AgentView, MergeR
     engine = find_engine_for_user(home)
     if not engine or not all(agent.accepts_prompts for agent, _ in staying):
         return False
-    tasks = [
-        {"agent": agent.id, "prompt": result.fix_prompt, "is_conflict": result.failure is MergeFailureReason.CONFLICT}
+    tasks = tuple(
+        TaskToSendBack(agent.id, result.fix_prompt, is_conflict=result.failure is MergeFailureReason.CONFLICT)
         for agent, result in staying
-    ]
-    outcome = engine.run_command("send_back", id=os.urandom(8).hex(), tasks=tasks, method=method)
-    print_result(sanitize_line(outcome["sentence"]))
+    )
+    print_result(sanitize_line(engine.run(SendBackTasks(os.urandom(8).hex(), tasks, method)).message))
     return True
 
 
@@ -37,7 +39,7 @@ def send_task_to_agent(home: CommHome, caller: SessionIdentity, agent: AgentView
     """Send a task as the user's prompt or, failing that, as a message. Raises RefusedError."""
     engine = find_engine_for_user(home) if agent.accepts_prompts else None
     if engine:
-        print_result(sanitize_line(engine.run_command("send_prompt", to=agent.id, text=task)["sentence"]))
+        print_result(sanitize_line(engine.run(SendPrompt(agent.id, task)).message))
     elif agent.is_registered:
         _send_task_as_message(home, caller, agent.address, task)
     else:
@@ -73,9 +75,7 @@ def _send_task_as_message(home: CommHome, caller: SessionIdentity, handle: str, 
         send.send_message(f"@{handle}", task)
         return
     try:
-        print_result(
-            sanitize_line(LocalEngineClient(home, os.environ).run_command("send", to=handle, text=task)["sentence"])
-        )
+        print_result(sanitize_line(LocalEngineClient(home, os.environ).run(SendMessage(handle, task)).message))
     except EngineRefusal as refused:
         if refused.code in {NOT_RUNNING, NOT_JOINED}:
             raise RefusedError("The task has no sender. Open the dashboard, or run sot-tui join here") from refused

@@ -21,6 +21,7 @@ from sot_tui.identity import session_identity
 from sot_tui.servers.undoing import undo_landing
 lazy from sot_tui.base import options
 lazy from sot_tui.client.local_engine import LocalEngineClient
+lazy from sot_tui.command_types.merges import PlanMergeUndo, UndoMerge
 lazy from sot_tui.fleet.values.fleet import Fleet
 lazy from sot_tui.git.merges.context import MergeContext
 
@@ -95,7 +96,7 @@ class UndoCommand:
         if not self._confirm(title):
             raise RefusedError("Cancelled. Nothing was undone")
         if engine and resumes_agent:
-            text = engine.run_command("undo_merge", repository=plan.repo.main.path, commit=plan.record.new)["sentence"]
+            text = engine.run(UndoMerge(plan.repo.main.path, plan.record.new)).message
         else:
             result = undo_landing(self._context, plan)
             if not result.ok:
@@ -119,8 +120,6 @@ class UndoCommand:
 def _fetch_undo_facts(engine: LocalEngineClient, repository: str) -> list[tuple[str, str]]:
     """Return the engine's plan for the undo as (label, text) lines. Empty if it refuses: the undo needs no engine."""
     try:
-        reply = engine.send_request("tui.do", command="plan_merge_undo", fields={"folder": repository})
+        return list(engine.ask(PlanMergeUndo(repository)).facts)
     except RefusedError:
         return []
-    facts: list[tuple[str, str]] = reply["outcome"].get("facts", [])
-    return facts

@@ -22,6 +22,7 @@ from sot_tui.git.reviews.reviewer_run import NO_CHANGES
 from sot_tui.git.reviews.store import ReviewStore
 from sot_tui.git.reviews.values import DiffRange, ReviewedVersion
 from sot_tui.identity.user_check import explain_why_caller_is_not_user
+lazy from sot_tui.command_types.reviews import CancelReview, RequestReview
 
 USAGE = """\
 Examples:
@@ -75,14 +76,14 @@ def main(argv: list[str]) -> int:
         agent = agent_lookup.resolve_agent(home, fleet, args.positionals[0])
         folder = agent_lookup.require_local_agent_folder(agent)
         if cancels:
-            outcome = engine.run_command("cancel_review", folder=folder)
+            outcome = engine.run(CancelReview(folder))
         else:
             lost_folder.refuse_agent(agent)
-            outcome = engine.run_command("request_review", folder=folder, reviewer=reviewer, after_check=after_check)
+            outcome = engine.run(RequestReview(folder, reviewer, after_check))
         if cancels or after_check:
-            print_result(sanitize_line(outcome["sentence"]))
+            print_result(sanitize_line(outcome.message))
         else:
-            print_stderr(f"{outcome['sentence']}. Ctrl+C stops waiting, but not the review")
+            print_stderr(f"{outcome.message}. Ctrl+C stops waiting, but not the review")
             _print_findings(folder, _wait_for_review(home, engine, folder), as_json=as_json)
     except RefusedError as refused:
         return report_failure(f"sot-tui review: {sanitize_line(refused.message)}")

@@ -1,13 +1,11 @@
 """Plans tasks for `sot-tui spawn --when` and `--tasks`, here or on another machine."""
 
 import os
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from contextlib import closing
-from typing import Any
 
 from sot_tui.agents.prompts.prompt_file import read_prompt_file
 from sot_tui.base.errors import ExitCode, RefusedError, UsageError
-from sot_tui.base.json_values import encode_value
 from sot_tui.base.program import shell_quote
 from sot_tui.base.text import sanitize_line, sanitize_lines
 from sot_tui.cli.shared.console import is_typed_at_terminal, print_result, print_stderr
@@ -23,6 +21,7 @@ from sot_tui.fleet.planned.values import PlannedTask, parse_time_limit, parse_tr
 lazy from sot_tui.base.options import ParsedArgs
 lazy from sot_tui.client.machines.stored import RemoteMachine
 lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.command_types.planned import PlanTasks
 lazy from sot_tui.fleet.planned.proposals import Proposal
 lazy from sot_tui.spawn.spawning import SpawnRequest
 
@@ -50,17 +49,16 @@ def plan_tasks(
     with closing(PlanConnection(home, machine)) as connection:
         location = locations.find_location(home, connection, request, args, may_ask=may_ask)
         source = _read_list(args, proposal, is_local=machine is None or location.is_sent)
-        fields = _build_command_fields(args, request, source, now)
-        fields["root"] = location.root
+        command = _build_command(args, request, location.root, source, now)
         if proposal:
-            fields["proposal"] = proposal.id
+            command = command.replace(proposal=proposal.id)
         if location.is_sent:
             connection.plan_through_own_engine()
         if "--show" in values:
-            return _show_text(connection, fields, values["--show"])
+            return _show_text(connection, command, values["--show"])
         if may_ask and not location.is_sent:
             settle_project(connection, location.root)
-        plan = connection.plan(fields, preview=True)
+        plan = connection.plan(command.replace(preview=True))
         if machine and not location.is_sent:
             more = locations.warn_of_clone(home, machine.name, plan, values.get("--tasks", ""))
             plan = plan.replace(warnings=(*plan.warnings, *more))
@@ -69,32 +67,33 @@ def plan_tasks(
         if args.has_option("--dry-run"):
             return ExitCode.OK
         if will_ask:
-            if not confirm_plan(connection, fields, plan, machine_name):
+            if not confirm_plan(connection, command, plan, machine_name):
                 raise NotAgreedError("nothing was planned")
             connection.renew()
-        planned = store_plan(connection, fields, machine_name, may_ask=may_ask).tasks
+        planned = store_plan(connection, command, machine_name, may_ask=may_ask).tasks
     _print_confirmation(planned, len(plan.tasks), machine_name)
     return ExitCode.OK
 
 
-def _build_command_fields(
-    args: ParsedArgs, request: SpawnRequest, source: TaskList | None, now: float
-) -> dict[str, Any]:
+def _build_command(
+    args: ParsedArgs, request: SpawnRequest, root: str, source: TaskList | None, now: float
+) -> PlanTasks:
     values = args.values_by_option_name
-    return {
-        "tasks": [] if source else [encode_value(ListedTask(request.task))],
-        "source": encode_value(source),
-        "when": encode_value(parse_condition(values.get("--when", ""), now)),
-        "tries": parse_tries(values.get("--tries", "")),
-        "review": args.has_option("--review"),
-        "commands": args.has_option("--commands"),
-        "agent": request.agent,
-        "account": request.account,
-        "arguments": request.arguments,
-        "mode": values.get("--mode", ""),
-        "shared_with": values.get("--share-with", ""),
-        "time_limit": parse_time_limit(values["--time-limit"]) if "--time-limit" in values else None,
-    }
+    return PlanTasks(
+        root,
+        tasks=() if source else (ListedTask(request.task),),
+        source=source,
+        when=parse_condition(values.get("--when", ""), now),
+        tries=parse_tries(values.get("--tries", "")),
+        review=args.has_option("--review"),
+        commands=args.has_option("--commands"),
+        agent=request.agent,
+        account=request.account,
+        arguments=request.arguments,
+        mode=values.get("--mode", ""),
+        shared_with=values.get("--share-with", ""),
+        time_limit=parse_time_limit(values["--time-limit"]) if "--time-limit" in values else None,
+    )
 
 
 def _print_confirmation(planned: tuple[PlannedTask, ...], count: int, machine: str) -> None:
@@ -136,11 +135,11 @@ def _parse_lines(values: Iterable[str]) -> tuple[int, ...]:
         raise UsageError("give lines by their numbers, as in: --skip 4,12") from None
 
 
-def _show_text(connection: PlanConnection, fields: Mapping[str, object], line: str) -> ExitCode:
-    reading = connection.plan(fields, preview=True).reading
+def _show_text(connection: PlanConnection, command: PlanTasks, line: str) -> ExitCode:
+    reading = connection.plan(command.replace(preview=True)).reading
     lines = [str(entry.line) for entry in reading.lines if entry.is_task] if reading else []
     if line not in lines:
         raise UsageError(f"no task of the plan begins on line {sanitize_line(line, 20)}")
-    text = connection.plan(fields, preview=True, shown=lines.index(line) + 1).shown_text
+    text = connection.plan(command.replace(preview=True, shown=lines.index(line) + 1)).shown_text
     print_result(sanitize_lines(text, len(text)))
     return ExitCode.OK

@@ -13,8 +13,9 @@ from sot_tui.git import runner
 from sot_tui.identity import session_identity
 from sot_tui.servers import links, plan_warnings, sending
 lazy from sot_tui.base.options import ParsedArgs
-lazy from sot_tui.cli.shared.planned.connection import Plan, PlanConnection
+lazy from sot_tui.cli.shared.planned.connection import PlanConnection
 lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.command_types.planned import TaskPlan
 lazy from sot_tui.fleet.planned.warnings.values import PlanWarning
 lazy from sot_tui.spawn.spawning import SpawnRequest
 
@@ -60,7 +61,7 @@ def _prepare_copy(home: CommHome, connection: PlanConnection, root: str, machine
         project_question.settle_copy(connection, root, link.copy, machine, agreed)
 
 
-def warn_of_clone(home: CommHome, machine: str, plan: Plan, list_file: str) -> list[PlanWarning]:
+def warn_of_clone(home: CommHome, machine: str, plan: TaskPlan, list_file: str) -> list[PlanWarning]:
     """Say what a server's own folder lacks, if it is a clone of the current project."""
     folder = session_identity.get_working_folder()
     top = runner.read_git_or_empty(folder, "rev-parse", "--show-toplevel")

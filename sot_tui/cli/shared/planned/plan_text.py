@@ -11,13 +11,13 @@ from sot_tui.fleet.planned.values import format_time_limit
 from sot_tui.fleet.planned.warnings.kinds import get_kind
 from sot_tui.fleet.planned.warnings.lists import is_doubt
 from sot_tui.fleet.planned.warnings.trials import ON_TRIAL, TRIAL
-lazy from sot_tui.cli.shared.planned.connection import Plan
+lazy from sot_tui.command_types.planned import TaskPlan
 lazy from sot_tui.fleet.planned.warnings.values import PlanWarning
 
 _OUTPUT_LINES = 12
 
 
-def print_plan(plan: Plan, now: float, machine: str, *, will_ask: bool) -> None:
+def print_plan(plan: TaskPlan, now: float, machine: str, *, will_ask: bool) -> None:
     """Print a plan with its warnings.
 
     Raises UsageError if there is no task, or if the user must first say how the list is to be read.
@@ -59,7 +59,7 @@ def print_plan(plan: Plan, now: float, machine: str, *, will_ask: bool) -> None:
         _print_warning(plan, warning, machine, will_ask=will_ask)
 
 
-def print_news(shown: Plan, plan: Plan, machine: str) -> None:
+def print_news(shown: TaskPlan, plan: TaskPlan, machine: str) -> None:
     """Print what the trials have found since a plan was shown."""
     if plan.base and plan.base != shown.base:
         _print_base(plan.base)
@@ -80,7 +80,7 @@ def _print_base(base: str) -> None:
     print_result(sanitize_line(f"Base: {base}."))
 
 
-def _print_warning(plan: Plan, warning: PlanWarning, machine: str, *, will_ask: bool) -> None:
+def _print_warning(plan: TaskPlan, warning: PlanWarning, machine: str, *, will_ask: bool) -> None:
     remedy = get_kind(warning).advise_in_shell(warning, plan.tasks[0].agent, will_ask=will_ask)
     text = f"{sanitize_line(warning.problem, 600)}. {sanitize_line(remedy, 600)}"
     if is_doubt(warning):
@@ -90,7 +90,7 @@ def _print_warning(plan: Plan, warning: PlanWarning, machine: str, *, will_ask: 
     print_stderr(f"warning{where}: {name_machine(text, machine)}", *quoted)
 
 
-def _print_list_lines(plan: Plan, now: float, *, folds: bool) -> None:
+def _print_list_lines(plan: TaskPlan, now: float, *, folds: bool) -> None:
     """Print each line of the list. With `folds`, those of earlier plans are only counted."""
     tasks = iter(plan.tasks)
     lines = plan.reading.lines if plan.reading else [ListLine(0, "")] * len(plan.tasks)

@@ -5,8 +5,6 @@ Its commands are approved exactly as they are printed.
 
 from msgspec.structs import asdict
 
-from sot_tui.agents.sessions.session import get_nested_value
-from sot_tui.base.json_values import decode_stored_or_none, encode_value
 from sot_tui.base.text import sanitize_line
 from sot_tui.cli.shared.console import print_stderr
 from sot_tui.cli.shared.engine_start import connect_or_start_service
@@ -15,6 +13,7 @@ from sot_tui.git.working_copy import question as questions
 from sot_tui.git.working_copy.values import ProjectQuestion, ProjectRecipe
 lazy from sot_tui.cli.shared.planned.connection import PlanConnection
 lazy from sot_tui.comm.home import CommHome
+lazy from sot_tui.command_types.machine_setup import AnswerProjectQuestion, ReadProjectQuestion
 
 _FROM_PROJECT = "From this project's files and git settings (the check decides whether a task has passed):"
 
@@ -35,10 +34,7 @@ def settle_project_before_sending(home: CommHome, folder: str, machine: str) -> 
     _print_question(_FROM_PROJECT, question)
     if not ask(f"Use these settings in this project's worktrees, here and on {machine}?"):
         return None
-    answer = encode_value(question.proposed)
-    connect_or_start_service(home).run_command(
-        "save_project_settings", folder=question.folder, answer=answer, try_base=False
-    )
+    connect_or_start_service(home).run(AnswerProjectQuestion(question.folder, question.proposed, try_base=False))
     return question.proposed
 
 
@@ -65,9 +61,7 @@ def is_check_approved(connection: PlanConnection, folder: str) -> bool:
 
 
 def _read_question(connection: PlanConnection, folder: str) -> ProjectQuestion | None:
-    fields = {"folder": folder, "only_if_due": True}
-    reply = connection.engine.send_request("tui.do", command="read_project_settings", fields=fields)
-    return decode_stored_or_none(ProjectQuestion, get_nested_value(reply, "outcome", "question"))
+    return connection.engine.ask(ReadProjectQuestion(folder, only_if_due=True)).question
 
 
 def _is_open(question: ProjectQuestion) -> bool:
@@ -92,4 +86,4 @@ def _ask_and_save(connection: PlanConnection, folder: str, recipe: ProjectRecipe
 
 
 def _save(connection: PlanConnection, folder: str, recipe: ProjectRecipe) -> None:
-    connection.engine.run_command("save_project_settings", folder=folder, answer=encode_value(recipe), try_base=False)
+    connection.engine.run(AnswerProjectQuestion(folder, recipe, try_base=False))

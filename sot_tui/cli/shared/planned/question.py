@@ -3,13 +3,13 @@
 import os
 import select
 import time
-from collections.abc import Mapping
 
 from sot_tui.base import user_input
 from sot_tui.cli.shared.console import print_stderr
 from sot_tui.cli.shared.planned.plan_text import print_news
 from sot_tui.fleet.planned.warnings.trials import TRIAL
-lazy from sot_tui.cli.shared.planned.connection import Plan, PlanConnection
+lazy from sot_tui.cli.shared.planned.connection import PlanConnection
+lazy from sot_tui.command_types.planned import PlanTasks, TaskPlan
 
 _POLL_SECS = 1.0
 
@@ -19,8 +19,8 @@ def ask(question: str) -> bool:
     return bool(user_input.parse_bool(_read_answer()))
 
 
-def confirm_plan(connection: PlanConnection, fields: Mapping[str, object], shown: Plan, machine: str) -> bool:
-    plan = connection.plan(fields, preview=True, try_base=True) if shown.base else shown
+def confirm_plan(connection: PlanConnection, command: PlanTasks, shown: TaskPlan, machine: str) -> bool:
+    plan = connection.plan(command.replace(preview=True, try_base=True)) if shown.base else shown
     while True:
         print_news(shown, plan, machine)
         shown = plan
@@ -29,19 +29,19 @@ def confirm_plan(connection: PlanConnection, fields: Mapping[str, object], shown
         untried = [warning.agent for warning in plan.warnings if TRIAL.covers(warning)]
         if answer is None:
             os.write(2, b"\n")
-            plan = connection.plan(fields, preview=True)
+            plan = connection.plan(command.replace(preview=True))
         elif answer.lower() == "s":
             connection.renew()
             for agent in untried:
-                plan = connection.plan(fields, preview=True, try_agent=agent)
+                plan = connection.plan(command.replace(preview=True, try_agent=agent))
         else:
             return bool(user_input.parse_bool(answer))
 
 
-def store_plan(connection: PlanConnection, fields: Mapping[str, object], machine: str, *, may_ask: bool) -> Plan:
+def store_plan(connection: PlanConnection, command: PlanTasks, machine: str, *, may_ask: bool) -> TaskPlan:
     """Store the plan. One for the sandbox first waits for the trial of its base, unless the user presses Enter."""
-    fields = {**fields, "id": os.urandom(12).hex()}
-    plan = connection.plan(fields, awaits_base=True)
+    command = command.replace(id=os.urandom(12).hex())
+    plan = connection.plan(command.replace(awaits_base=True))
     if plan.is_waiting:
         way_out = " Press Enter to start without its result." if may_ask else ""
         print_stderr(f"Trying the base in the sandbox first.{way_out}")
@@ -53,17 +53,17 @@ def store_plan(connection: PlanConnection, fields: Mapping[str, object], machine
         else:
             _wait_for_trial(connection, waiting)
         connection.renew()
-        print_news(waiting, connection.plan(fields, preview=True), machine)
-        plan = connection.plan(fields, awaits_base=not skips_wait)
+        print_news(waiting, connection.plan(command.replace(preview=True)), machine)
+        plan = connection.plan(command.replace(awaits_base=not skips_wait))
     return plan
 
 
-def _wait_for_trial(connection: PlanConnection, plan: Plan) -> None:
+def _wait_for_trial(connection: PlanConnection, plan: TaskPlan) -> None:
     while not connection.has_trial_ended(plan):
         time.sleep(_POLL_SECS)
 
 
-def _wait_for_answer(connection: PlanConnection, plan: Plan) -> str | None:
+def _wait_for_answer(connection: PlanConnection, plan: TaskPlan) -> str | None:
     """Return None if a trial ends first."""
     while plan.running_trials and not select.select([0], [], [], _POLL_SECS)[0]:
         if connection.has_trial_ended(plan):
