@@ -104,9 +104,8 @@ def main(argv: list[str]) -> int:
     handle = free or names.derive_handle(project.folder, caller.handle_host, 1)
     print_result(f"  its session is @{handle}: start an agent there, and it joins by itself")
     if task.strip() or agent_args:
-        print_stderr(
-            f"{_PREFIX} no agent was started: {'--no-row was given' if args.has_option(_NO_ROW) else terminal_requests.NO_DAEMON}"
-        )
+        reason = "--no-row was given" if args.has_option(_NO_ROW) else terminal_requests.NO_DAEMON
+        print_stderr(f"{_PREFIX} no agent was started: {reason}")
         print_undelivered_task(task)
         if not args.has_option(_NO_ROW):
             _print_how_to_go_on(request, operands[0])
