@@ -12,7 +12,7 @@ from contextlib import suppress
 from sot_tui.agents import arguments, catalog
 from sot_tui.base import jsonline
 from sot_tui.base.json_file import StateFile, decode_intact_entries
-from sot_tui.base.json_values import decode_stored_or_none
+from sot_tui.base.json_values import decode_stored_or_none, encode_value
 from sot_tui.base.records import Record
 lazy from sot_tui.comm.home import CommHome
 
@@ -23,6 +23,8 @@ _WRITE_LOCK = allocate_lock()
 
 class LastUsedAgentAndArguments(Record):
     """The agent last started in a project, and the extra arguments last used for each agent."""
+
+    OMITTED_IF_EMPTY = ("worktree", "sandbox", "passed_trials", "machine")
 
     agent: str
     arguments: dict[str, tuple[str, ...]]
@@ -97,16 +99,7 @@ def _change_project_defaults(
         key = _find_main_checkout(home, root)
         # Removed and added again, so that the most recently used projects are last and survive the limit.
         defaults = change(_parse_project_defaults(projects.pop(key, None)))
-        entry: dict[str, object] = {"agent": defaults.agent, "arguments": defaults.arguments}
-        if defaults.worktree:
-            entry["worktree"] = True
-        if defaults.sandbox:
-            entry["sandbox"] = True
-        if defaults.passed_trials:
-            entry["passed_trials"] = sorted(set(defaults.passed_trials))
-        if defaults.machine:
-            entry["machine"] = defaults.machine
-        projects[key] = entry
+        projects[key] = encode_value(defaults.replace(passed_trials=tuple(sorted(set(defaults.passed_trials)))))
         recent = dict(list(projects.items())[-MAX_PROJECTS:])
         _FILE.save(home.disk, environ, recent)
 
