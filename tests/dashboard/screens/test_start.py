@@ -42,12 +42,20 @@ cli.main([])
 """A dashboard whose engine never finishes loading."""
 
 
-def test_loading_the_app_loads_neither_the_engine_nor_another_screen() -> None:
-    code = f"import sys, sot_tui.screens.launch; print(*[name for name in {BEHIND!r} if name in sys.modules])"
-    done = subprocess.run(
-        [sys.executable, "-c", code], capture_output=True, text=True, check=True, env=dict(os.environ)
-    )
-    assert done.stdout.split() == []
+def test_first_frame_loads_neither_the_engine_nor_another_screen(comm_home) -> None:
+    code = f"""
+import os, sys
+from sot_tui import cli
+from sot_tui.base import preload
+def report():
+    os.write(1, f"loaded early: {{sys.modules.keys() & {BEHIND!r} or 'nothing'}}.".encode())
+    os._exit(0)
+preload.stop_deferring_imports = report
+cli.main()
+"""
+    with Pane([sys.executable, "-c", code], os.environ, str(comm_home.parent)) as pane:
+        pane.wait_for(r"loaded early: .*\.")
+        assert "loaded early: nothing" in pane.get_recent_text()
 
 
 def test_no_screen_is_read_from_disk_after_all_are_imported() -> None:
