@@ -18,7 +18,7 @@ from sot_tui.engine import event_log
 from sot_tui.engine.answers import hook_requests, pending as requests
 from sot_tui.engine.checks import jobs as check_jobs
 from sot_tui.engine.client import CONVERSATIONS_LIMIT, FINISHED_TASKS_LIMIT
-from sot_tui.engine.control_socket import replay, server
+from sot_tui.engine.control_socket import acceptor, dispatcher, replay
 from sot_tui.engine.control_socket.ops import (
     command_receipts,
     connection,
@@ -150,8 +150,8 @@ LIMITS = {
     "Projects with remembered start options": [start_defaults.MAX_PROJECTS],
     "Socket frame": [rpc.FRAME_LIMIT],
     "Socket path": [paths.MAX_SOCKET_PATH_BYTES],
-    "Connections": [server.CONNECTIONS_LIMIT],
-    "Requests in progress": [connection.PENDING_LIMIT, server.REQUESTS_PER_PROCESS],
+    "Connections": [acceptor.CONNECTIONS_LIMIT],
+    "Requests in progress": [connection.PENDING_LIMIT, dispatcher.REQUESTS_PER_PROCESS],
     "Events waiting for a client": [connection.EVENTS_BYTES],
     "Events kept for a client that reconnects": [replay.REPLAY_EVENTS, replay.REPLAY_BYTES],
     "Part of a long reply": [window_ops.PART_CHARS],

@@ -1,4 +1,4 @@
-"""The control socket server: accepts clients, runs their requests, and broadcasts events.
+"""The control socket server: listens, and serves each connection from its hello to its end.
 
 A connection from another account is closed unread, and nothing is served before a hello (docs/reference/socket.md).
 Each request runs in its own task, so a slow one delays no other, and its response carries the same op and id. Events go
@@ -9,28 +9,25 @@ daemon. At shutdown, running requests get a limited time to finish.
 
 import asyncio
 import math
-import secrets
 import socket
-from collections import deque
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping
 from contextlib import suppress
-from weakref import WeakValueDictionary
 
-from sot_tui.base import paths, peers, processes
+from sot_tui.base import paths
 from sot_tui.base.errors import SotError, UnreadableError
 from sot_tui.base.records import Record
-from sot_tui.base.text import sanitize_line
 from sot_tui.client import endpoints, links, rpc
 from sot_tui.client.machines.handshake import REMOTE_PROTOCOL
 from sot_tui.engine.client import LocalEngine, PauseRegistryWrites
 from sot_tui.engine.control_socket import listener as listeners
+from sot_tui.engine.control_socket.acceptor import ConnectionAcceptor
+from sot_tui.engine.control_socket.dispatcher import RequestDispatcher
 from sot_tui.engine.control_socket.file_changes import FileChangeBroadcaster
 from sot_tui.engine.control_socket.ops import terminal_relay, terminals as row_ops
 from sot_tui.engine.control_socket.ops.admission import ClientHello, ClientRole, HandshakeRejection, HandshakeValidator
 from sot_tui.engine.control_socket.ops.connection import ConnectionDropped, PeerConnection
-from sot_tui.engine.control_socket.ops.request import InvalidRequestPayload, OpContext, OpReply, OpRequest
-from sot_tui.engine.control_socket.ops.table import build_op_table
-from sot_tui.engine.control_socket.replay import EventReplayBuffer
+from sot_tui.engine.control_socket.ops.request import InvalidRequestPayload, OpContext, OpRequest
+from sot_tui.engine.control_socket.roster import LONG_LIVED_ROLES, ClientRoster
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.mail.filer import InboxDeliverer, OfferToLinks
 from sot_tui.engine.mail.hub import MailHub
@@ -46,26 +43,16 @@ SILENCE_SECS = 90.0
 """A frontend or link that has sent pings is dropped after this much silence (docs/reference/socket.md)."""
 SOCKET_CHECK_SECS = 5.0
 """How often the server checks that its socket file still exists."""
-CONNECTIONS_LIMIT = 512
-"""The most concurrent connections. A further one is closed at once, unless another process holds too many."""
-REQUESTS_PER_PROCESS = 128
-"""The most concurrent requests of one process, over all its connections: half of the threads."""
 THREADS_LIMIT = 256
 """Threads for blocking work. Message delivery continues until this many wait for inbox locks."""
-DISCONNECTED_LIMIT = 32
-"""How many closed connections `version.query` still lists."""
 DRAIN_SECS = 5.0
 """How long running requests get to finish at shutdown. Filing a message takes no longer than its lock wait."""
-ACCEPT_PAUSE_SECS = 0.1
-"""The pause before accepting again after running out of file descriptors."""
 
 LOG_REPEAT_SECS = 60.0
 """The minimum interval between two identical log lines about a rejected client."""
 
 _HANDOFF_OPS = frozenset({"proxy.connect", "lane.connect", "fe.lease"})
 """The ops that a `handoff` connection may request (docs/reference/socket.md). None of them is implemented here."""
-_LONG_LIVED_ROLES = frozenset({ClientRole.FE, ClientRole.BRIDGE, ClientRole.LINK})
-"""Roles with long-lived connections, whose disconnection is recorded. Scripts connect only briefly."""
 _WIRE_ACTIONS = frozenset({"created", "destroyed", "agent_joined", "run_ended"})
 """The row changes that are broadcast to clients (docs/reference/socket.md)."""
 
@@ -82,15 +69,8 @@ class ControlServerConfig(Record):
     label: str = endpoints.DEFAULT_LABEL
 
 
-class _AcceptedSocket(Record):
-    """A client's socket, and the id of the process at its other end."""
-
-    pid: int
-    socket: socket.socket
-
-
 class ControlServer:
-    """Serves one daemon's control socket. Request handlers use it through the `ConnectedClientRegistry` protocol."""
+    """Serves one daemon's control socket."""
 
     def __init__(  # noqa: PLR0913  (dependencies, and overrides for tests)
         self,
@@ -120,31 +100,18 @@ class ControlServer:
         """Set while the server is listening."""
         self._home = config.home
         self._log = log
-        self._on_window_count = on_window_count
-        self._link = link
         self._rows = rows
         self._client = client
-        self._session = secrets.token_hex(16)
-        """A random id of this server's run. It tells a reconnecting client whether its event numbers still apply."""
         self._pool = GrowingThreadPool("wire", THREADS_LIMIT)
         self._admission = HandshakeValidator(config.version, config.host, config.home.path)
         self._hub = MailHub(config.home, config.environ, config.host, self._pool.run, log)
-        self._ops = build_op_table()
+        self.roster = ClientRoster(config.home, self._hub, log, on_window_count, link)
+        self._acceptor = ConnectionAcceptor(self._start_connection_task, self._log_rejection)
         self._connections: dict[PeerConnection, None] = {}
         """All open connections, with or without a hello, as an ordered set."""
-        self._connection_tasks: dict[asyncio.Task[None], _AcceptedSocket] = {}
-        """One task per connection, recorded on accept so that a burst cannot exceed the limit."""
         self._unstarted_sockets: set[socket.socket] = set()
         """Sockets whose task has not started. A task that is cancelled before it starts does not close its socket."""
-        self._admitted: dict[PeerConnection, None] = {}
-        """The connections whose hello was accepted, as an ordered set."""
-        self._has_clients = asyncio.Event()
-        self._disconnected: deque[tuple[str, float]] = deque(maxlen=DISCONNECTED_LIMIT)
-        """The names of the long-lived clients that left last, each with the time at which it left."""
-        self._replay = EventReplayBuffer()
         self._in_flight: set[asyncio.Task[None]] = set()
-        self._process_slots: WeakValueDictionary[int, asyncio.Semaphore] = WeakValueDictionary()
-        """By pid, the limit on a process's concurrent requests. An entry disappears with the last of them."""
         self._draining = False
         self._last_logged: dict[str, float] = {}
         """When each message about a rejected client was last logged."""
@@ -152,7 +119,7 @@ class ControlServer:
         self._accepting: asyncio.Task[None] | None = None
         self._group: asyncio.TaskGroup | None = None
         self._unsubscribe_rows: Callable[[], None] = lambda: None
-        self._op_context = OpContext(
+        context = OpContext(
             home=config.home,
             environ=config.environ,
             host=config.host,
@@ -161,13 +128,14 @@ class ControlServer:
             filer=InboxDeliverer(config.home, config.environ, config.host, self._pool.run, log, offers or self._hub),
             client=client,
             in_thread=self._pool.run,
-            roster=self,
+            roster=self.roster,
             started_at=config.home.clock.monotonic(),
             why_not_user=why_not_user,
             own_window=own_window,
             show_notice=show_notice,
             log=log,
         )
+        self._dispatcher = RequestDispatcher(context)
 
     # -- lifecycle -----------------------------------------------------------------------------------------------------
 
@@ -179,14 +147,16 @@ class ControlServer:
         opening = self._pool.run(lambda: listeners.open_control_socket(self._home, self.config.path))
         self._listener = await listeners.await_listener_or_close_on_cancel(self._home, opening)
         self._unsubscribe_rows = self._rows.subscribe_to_changes(self._publish_row_change)
-        unsubscribe_fleet = self._client.subscribe_to_changes(self.notify_fleet_changed)
+        unsubscribe_fleet = self._client.subscribe_to_changes(self.roster.notify_fleet_changed)
         try:
             async with asyncio.TaskGroup() as self._group:
-                accepting = self._accept_connections(self._listener.socket)
+                accepting = self._acceptor.accept_connections(self._listener.socket)
                 self._accepting = self._group.create_task(accepting, name="sot-accept")
-                files = FileChangeBroadcaster(self._home, self.config.environ, self._pool.run, self.broadcast_event)
+                files = FileChangeBroadcaster(
+                    self._home, self.config.environ, self._pool.run, self.roster.broadcast_event
+                )
                 await self._pool.run(files.read_initial_contents)
-                self._group.create_task(files.poll_for_changes(self._has_clients), name="sot-poll")
+                self._group.create_task(files.poll_for_changes(self.roster.has_clients), name="sot-poll")
                 self.ready.set()
                 mark_healthy()
                 while await self._pool.run(self._owns_socket_file):
@@ -223,12 +193,16 @@ class ControlServer:
         """Send terminal requests to `rows` from now on. Called when the service that runs agent terminals restarts."""
         self._unsubscribe_rows()
         self._rows = rows
-        self._op_context = self._op_context.replace(rows=rows)
+        self._dispatcher.context = self._dispatcher.context.replace(rows=rows)
         self._unsubscribe_rows = rows.subscribe_to_changes(self._publish_row_change)
 
     def close(self) -> None:
         """Let the worker threads exit once their current work is done."""
         self._pool.close()
+
+    def _publish_row_change(self, action: str, row: Row) -> None:
+        if action in _WIRE_ACTIONS:
+            self.roster.broadcast_event("workspace.changed", row_ops.build_row_changed_event(action, row))
 
     def _owns_socket_file(self) -> bool:
         return self._listener is None or listeners.owns_socket_file(self._home, self._listener)
@@ -244,58 +218,6 @@ class ControlServer:
             await asyncio.wait([self._accepting])
         await self._pool.run(lambda: listeners.close_control_socket(self._home, listener))
 
-    async def _accept_connections(self, listener: socket.socket) -> None:
-        while True:
-            try:
-                accepted = await listeners.accept_connection(listener)
-            except OSError as error:
-                self._log_rejection(f"a connection could not be accepted: {error.strerror}")
-                await asyncio.sleep(ACCEPT_PAUSE_SECS)
-                continue
-            self._start_serving_connection(accepted)
-            await asyncio.sleep(0)  # yield to the loop: accept does not suspend while connections are waiting
-
-    def _start_serving_connection(self, accepted: socket.socket) -> None:
-        """Start serving an accepted socket, unless its peer is another account or there are too many connections."""
-        try:
-            is_own_account = peers.is_peer_same_user(accepted)
-            pid = peers.get_peer_pid(accepted)
-        except OSError:
-            accepted.close()
-            return
-        if not is_own_account:
-            self._log_rejection("a process of another account was turned away from the control socket")
-            accepted.close()
-            return
-        is_full = len(self._connection_tasks) >= CONNECTIONS_LIMIT
-        if is_full and not self._evict_connection_of_busiest_client(pid):
-            self._log_rejection(f"there are {CONNECTIONS_LIMIT} connections; one more was turned away")
-            accepted.close()
-            return
-        if self._group is None or self._draining:
-            accepted.close()
-            return
-        task = self._group.create_task(self._run_connection(accepted, pid), name="sot-connection")
-        self._connection_tasks[task] = _AcceptedSocket(pid, accepted)
-        self._unstarted_sockets.add(accepted)
-        task.add_done_callback(lambda done: self._connection_tasks.pop(done, None))
-
-    def _evict_connection_of_busiest_client(self, pid: int) -> bool:
-        """Close one connection to make room for a new one from process `pid`. Return whether one was closed.
-
-        Only a connection of a process that has too many open is closed.
-        """
-        connected_pids = [accepted.pid for accepted in self._connection_tasks.values()]
-        index = processes.choose_connection_to_evict(connected_pids, pid)
-        if index is None:
-            return False
-        task = list(self._connection_tasks)[index]
-        evicted = self._connection_tasks.pop(task)
-        with suppress(OSError):
-            evicted.socket.shutdown(socket.SHUT_RDWR)
-        self._log_rejection("a connection was closed to make room", f": process {evicted.pid} holds too many")
-        return True
-
     def _log_rejection(self, message: str, details: str = "") -> None:
         """Log why a client was rejected. The same message is logged at most once a minute."""
         now = self._home.clock.monotonic()
@@ -304,6 +226,12 @@ class ControlServer:
             self._log(message + details, False)
 
     # -- connections ---------------------------------------------------------------------------------------------------
+
+    def _start_connection_task(self, accepted: socket.socket, pid: int) -> asyncio.Task[None] | None:
+        if self._group is None or self._draining:
+            return None
+        self._unstarted_sockets.add(accepted)
+        return self._group.create_task(self._run_connection(accepted, pid), name="sot-connection")
 
     async def _run_connection(self, accepted: socket.socket, pid: int) -> None:
         """Serve a connection until it ends. An error ends only this connection."""
@@ -328,7 +256,8 @@ class ControlServer:
         except Exception as error:  # noqa: BLE001  (an error must end only this connection)
             self._log(f"a connection ended by a fault: {type(error).__name__}: {error}", False)
         finally:
-            self._remove_connection(connection)
+            self._connections.pop(connection, None)
+            self.roster.remove_client(connection)
             # A dashboard pauses registry writes while a recovery dialog is open. Once it has disconnected, it can no
             # longer end those pauses itself.
             while connection.write_pauses:
@@ -370,7 +299,7 @@ class ControlServer:
         has_pinged = False
         while True:
             # Silence is a sign of a dead peer only if the client has shown that it sends pings.
-            expects_pings = has_pinged and role in _LONG_LIVED_ROLES
+            expects_pings = has_pinged and role in LONG_LIVED_ROLES
             silence_limit = SILENCE_SECS if expects_pings else None
             async with asyncio.timeout(silence_limit):
                 frame = await connection.read_frame()
@@ -398,7 +327,7 @@ class ControlServer:
         hello = self._admission.validate(first)
         claims_to_be_link = isinstance(hello, ClientHello) and hello.role is ClientRole.LINK
         if claims_to_be_link and connection.pid:
-            reason = await self._pool.run(lambda: self._op_context.why_not_user(self._home, connection.pid))
+            reason = await self._pool.run(lambda: self._dispatcher.context.why_not_user(self._home, connection.pid))
             if reason:
                 return HandshakeRejection("not_a_person", f"this process is no link of another machine: {reason}")
         return hello
@@ -406,14 +335,11 @@ class ControlServer:
     def _admit_client(self, connection: PeerConnection, hello: ClientHello, first: rpc.DaemonFrame) -> None:
         """Answer a client's handshake, replay the events that it missed, and subscribe it to new ones."""
         connection.hello = hello
-        self._admitted[connection] = None
-        self._has_clients.set()
-        missed = self._list_events_missed_by_client(hello)
+        self.roster.add_client(connection)
+        missed = self.roster.list_events_missed_by_client(hello)
         connection.send_event(self._build_hello_response(first, has_lost_events=missed is None))
         for data in missed or ():
             connection.send_event(data)
-        if hello.role is ClientRole.LINK:
-            self._hub.add_link(connection)
 
     def _build_hello_response(self, first: rpc.DaemonFrame, *, has_lost_events: bool) -> bytes:
         """Return the response to a client's handshake.
@@ -421,13 +347,13 @@ class ControlServer:
         `has_lost_events` tells a reconnecting client that some of the events it missed are no longer available.
         """
         payload = {
-            "session_id": self._session,
-            "revision": self.latest_event_number,
+            "session_id": self.roster.session,
+            "revision": self.roster.latest_event_number,
             "snapshot_pending": has_lost_events,
             "host": self.config.host,
             "project_root": paths.home_folder(self.config.environ),
             "label": self.config.label,
-            "clients_connected": len(self._admitted),
+            "clients_connected": len(self.roster.list_clients()),
             "protocol": rpc.PROTOCOL,
             "app_version": self.config.version,
             "proxy": False,
@@ -435,15 +361,7 @@ class ControlServer:
         }
         if first.payload.get("remote") is True:
             payload["remote_protocol"] = REMOTE_PROTOCOL
-        return rpc.encode_frame(first.number, "res", "hello", payload, self.latest_event_number)
-
-    def _list_events_missed_by_client(self, hello: ClientHello) -> list[bytes] | None:
-        """Return the events that a reconnecting peer has missed, or None if some are no longer available."""
-        if not hello.session_id:  # this is the client's first connection
-            return []
-        if hello.session_id != self._session:  # its event numbers are those of an earlier daemon
-            return None
-        return self._replay.list_events_after(hello.last_seen_revision)
+        return rpc.encode_frame(first.number, "res", "hello", payload, self.roster.latest_event_number)
 
     async def _reject_unsupported_handoff_role(self, connection: PeerConnection, first: rpc.DaemonFrame) -> None:
         """Complete the handshake of a client with the unsupported `handoff` role, then refuse its first request."""
@@ -458,119 +376,16 @@ class ControlServer:
             payload = {"error": f"a handoff connection cannot ask for {frame.op}", "code": "bad_request"}
         await connection.send(rpc.encode_frame(frame.number, "res", frame.op, payload))
 
-    def _remove_connection(self, connection: PeerConnection) -> None:
-        self._connections.pop(connection, None)
-        if connection not in self._admitted:
-            return
-        del self._admitted[connection]
-        if not self._admitted:
-            self._has_clients.clear()
-        if connection.window:
-            self.report_connected_dashboard_count()
-        hello = connection.hello
-        if hello.role is ClientRole.LINK:
-            self._hub.remove_link(connection)
-        if hello.role in _LONG_LIVED_ROLES:
-            name = hello.name or hello.client_id
-            self._disconnected.append((name, self._home.clock.monotonic()))
-            if connection.drop_reason:
-                self._log(f"the connection of {name} was dropped: {connection.drop_reason}", False)
-
-    # -- requests ------------------------------------------------------------------------------------------------------
-
     def _start_request_task(self, connection: PeerConnection, frame: rpc.DaemonFrame) -> None:
         if self._group is None or self._draining:
             connection.pending.release()
             return
-        task = self._group.create_task(self._handle_request(connection, frame), name=f"sot-op-{frame.op[:40]}")
+        task = self._group.create_task(
+            self._dispatcher.handle_request(connection, frame), name=f"sot-op-{frame.op[:40]}"
+        )
         for tasks in (self._in_flight, connection.in_flight):
             tasks.add(task)
             task.add_done_callback(tasks.discard)
-
-    async def _handle_request(self, connection: PeerConnection, frame: rpc.DaemonFrame) -> None:
-        """Run one request, send its response, and free the `pending` slot that was taken when it was read."""
-        try:
-            async with self._get_request_slots(connection.pid):
-                reply = await self._run_request_handler(connection, frame)
-            await connection.send(_encode_response(frame, reply))
-        finally:
-            connection.pending.release()
-
-    def _get_request_slots(self, pid: int) -> asyncio.Semaphore:
-        """Return the semaphore that all running requests of a process share, creating it for the first one."""
-        return self._process_slots.setdefault(pid, asyncio.Semaphore(REQUESTS_PER_PROCESS))
-
-    async def _run_request_handler(self, connection: PeerConnection, frame: rpc.DaemonFrame) -> OpReply:
-        op = self._ops.get(frame.op)
-        if op is None:
-            return OpReply({"error": f"unknown op: {frame.op}"})
-        try:
-            return await op(self._op_context, OpRequest(frame.op, frame.payload, connection))
-        except InvalidRequestPayload as error:
-            message = str(error)
-        except SotError as exception:
-            message = exception.message
-            self._log(f"{frame.op} failed: {message}", False)
-        except Exception as exception:  # noqa: BLE001  (any error is reported to the caller)
-            message = f"{type(exception).__name__}: {exception}"
-            self._log(f"{frame.op} failed: {message}", False)
-        return OpReply({"error": f"{frame.op} payload: {message}", "code": "handler_error"})
-
-    # -- broadcasts ----------------------------------------------------------------------------------------------------
-
-    @property
-    def latest_event_number(self) -> int:
-        """The sequence number of the last event that was broadcast to clients."""
-        return self._replay.revision
-
-    def list_clients(self) -> Sequence[PeerConnection]:
-        """Return all clients whose handshake was accepted, oldest first."""
-        return tuple(self._admitted)
-
-    def list_disconnected_clients(self) -> Sequence[tuple[str, float]]:
-        """Return the names of recently disconnected clients, each with the seconds since it left."""
-        now = self._home.clock.monotonic()
-        return [(name, now - at) for name, at in self._disconnected]
-
-    def broadcast_event(self, op: str, payload: Mapping[str, object]) -> None:
-        """Send an event to every connection, and keep it for clients that reconnect."""
-        data = self._replay.add_event(op, payload)
-        for connection in tuple(self._admitted):
-            connection.send_event(data)
-
-    def _publish_row_change(self, action: str, row: Row) -> None:
-        if action in _WIRE_ACTIONS:
-            self.broadcast_event("workspace.changed", row_ops.build_row_changed_event(action, row))
-
-    async def get_hub_link_status(self) -> links.LinkStatus:
-        """Return the status of this machine's connection to the hub, and of those from other machines."""
-        linked = self._hub.list_connected_host_names()
-        shown = tuple(sanitize_line(host, links.MAX_REASON_CHARS) for host in linked)
-        return self._link().replace(linked=shown, missing=await self._hub.list_disconnected_machines(linked))
-
-    def report_connected_dashboard_count(self) -> None:
-        """Tell the engine how many dashboards are connected to the control socket."""
-        self._on_window_count(sum(connection.window for connection in self._admitted))
-
-    def notify_fleet_changed(self) -> None:
-        """Tell subscribed clients that the agents' state has changed.
-
-        A client gets no further notification until it has fetched the new state.
-        """
-        for connection in tuple(self._admitted):
-            if connection.wants_changes:
-                connection.wants_changes = False
-                connection.send_event(rpc.encode_frame(0, "evt", "tui.changed", {}))
-
-
-def _encode_response(request: rpc.DaemonFrame, reply: OpReply) -> bytes:
-    """Encode the response to a request, or an error in its place if it exceeds the protocol's frame limit."""
-    data = rpc.encode_frame(request.number, "res", request.op, reply.payload, reply.rev)
-    size = len(data) - 1  # the limit does not count the line break
-    if size <= rpc.FRAME_LIMIT:
-        return data
-    message = f"frame envelope is {size} bytes; cap is {rpc.FRAME_LIMIT}"
-    return rpc.encode_frame(request.number, "res", request.op, {"error": message, "code": "envelope_too_large"})
 
 
 def _find_first_exception(group: BaseExceptionGroup[SotError]) -> BaseException:

@@ -256,5 +256,5 @@ def _is_read_only_engine(engine: Engine) -> bool:
 
 def _can_other_dashboard_take_over(engine: Engine) -> bool:
     """Return whether another dashboard can take over the engine. One that is suspended or on another machine cannot."""
-    peers = engine.server.list_clients() if engine.server else ()
+    peers = engine.server.roster.list_clients() if engine.server else ()
     return any(peer.window and not peer.hello.remote and not processes.is_stopped_by_signal(peer.pid) for peer in peers)

@@ -14,7 +14,7 @@ import pytest
 from sot_tui.base import paths, text
 from sot_tui.client import endpoints
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.engine.control_socket.server import CONNECTIONS_LIMIT
+from sot_tui.engine.control_socket.acceptor import CONNECTIONS_LIMIT
 from sot_tui.engine.mail import operator
 from sot_tui.engine.terminals.capsule.capsule_server import VIEWERS_LIMIT
 from sot_tui.fleet import unopened_mail

@@ -5,17 +5,17 @@ invalid payload raises `InvalidRequestPayload`, which the server answers as a `h
 No op does disk I/O on the event loop.
 """
 
-from collections.abc import Callable, Mapping, Sequence
-from typing import Any, Protocol
+from collections.abc import Callable, Mapping
+from typing import Any
 
 from msgspec import field
 
 from sot_tui.base.records import Record
 from sot_tui.engine.control_socket.ops.command_receipts import RemoteCommandResultCache
-lazy from sot_tui.client.links import LinkStatus
 lazy from sot_tui.comm.home import CommHome
 lazy from sot_tui.engine.client import LocalEngine
 lazy from sot_tui.engine.control_socket.ops.connection import PeerConnection
+lazy from sot_tui.engine.control_socket.roster import ClientRoster
 lazy from sot_tui.engine.executors import ThreadRunner
 lazy from sot_tui.engine.mail.filer import InboxDeliverer
 lazy from sot_tui.engine.terminals.row import TerminalRequestRefused
@@ -45,32 +45,6 @@ def build_terminal_refusal_reply(error: TerminalRequestRefused) -> OpReply:
     return build_error_reply(error.code, error.message, **dict(error.extra))
 
 
-class ConnectedClientRegistry(Protocol):
-    """Lists the connected clients and broadcasts events to them."""
-
-    @property
-    def latest_event_number(self) -> int:
-        """The sequence number of the last event that was broadcast to clients."""
-
-    def list_clients(self) -> Sequence[PeerConnection]:
-        """Return all clients whose handshake was accepted, oldest first."""
-
-    def list_disconnected_clients(self) -> Sequence[tuple[str, float]]:
-        """Return the names of recently disconnected clients, each with the seconds since it left."""
-
-    def notify_fleet_changed(self) -> None:
-        """Notify subscribed clients that the agents' state has changed."""
-
-    def report_connected_dashboard_count(self) -> None:
-        """Tell the engine how many dashboards are connected to the control socket."""
-
-    def broadcast_event(self, op: str, payload: Mapping[str, object]) -> None:
-        """Send an event to every connection."""
-
-    async def get_hub_link_status(self) -> LinkStatus:
-        """Return the status of this daemon's links to other machines."""
-
-
 class OpContext(Record):
     """The parts of the daemon that control socket request handlers can use."""
 
@@ -83,7 +57,7 @@ class OpContext(Record):
     client: LocalEngine
     in_thread: ThreadRunner
     """Runs blocking work, each call in its own thread."""
-    roster: ConnectedClientRegistry
+    roster: ClientRoster
     started_at: float
     """When this daemon started, on the monotonic clock."""
     why_not_user: Callable[[CommHome, int], str]

@@ -11,7 +11,7 @@ import pytest
 from sot_tui.base import peers
 from sot_tui.base.errors import RefusedError
 from sot_tui.client import rpc
-from sot_tui.engine.control_socket import listener, server
+from sot_tui.engine.control_socket import acceptor, dispatcher, listener
 from sot_tui.engine.control_socket.ops.admission import ClientHello, HandshakeValidator
 from sot_tui.engine.control_socket.ops.request import OpReply
 from tests.protocol.unit.client.stand_ins import SlowHandler, home
@@ -49,8 +49,8 @@ async def test_socket_is_removed_if_the_start_is_cancelled_while_it_opens(home):
 
 
 async def test_server_survives_a_missing_registry_or_a_failed_connection_or_handler(home, monkeypatch):
-    ops = {**server.build_op_table(), "crash": AsyncMock(side_effect=KeyError("bug"))}
-    monkeypatch.setattr(server, "build_op_table", lambda: ops)
+    ops = {**dispatcher.build_op_table(), "crash": AsyncMock(side_effect=KeyError("bug"))}
+    monkeypatch.setattr(dispatcher, "build_op_table", lambda: ops)
     async with daemon(home, why_not_user=Mock(side_effect=KeyError("bug"))) as running:
         async with ControlClient(running.path) as client:
             client.send(hello(role="link"))
@@ -62,7 +62,7 @@ async def test_server_survives_a_missing_registry_or_a_failed_connection_or_hand
 async def test_requests_beyond_the_connections_limit_wait_and_a_refusal_keeps_its_text(home, monkeypatch):
     monkeypatch.setattr("sot_tui.engine.control_socket.ops.connection.PENDING_LIMIT", 1)
     ops = {"slow": SlowHandler(OpReply({})), "refused": AsyncMock(side_effect=RefusedError("not now"))}
-    monkeypatch.setattr(server, "build_op_table", lambda: ops)
+    monkeypatch.setattr(dispatcher, "build_op_table", lambda: ops)
     async with daemon(home) as running, ControlClient(running.path) as client:
         client.send(hello() + request("slow", {}) * 2)
         assert (await client.ask("refused", {}))["error"] == "refused payload: not now"
@@ -78,7 +78,7 @@ async def test_next_client_is_served_after_an_accept_or_a_peer_check_fails(home,
             raise failures.pop()
         return await accept(bound)
 
-    monkeypatch.setattr(server, "ACCEPT_PAUSE_SECS", 0)
+    monkeypatch.setattr(acceptor, "ACCEPT_PAUSE_SECS", 0)
     monkeypatch.setattr(listener, "accept_connection", accept_after_failure)
     monkeypatch.setattr(peers, "get_peer_pid", Mock(side_effect=[OSError, os.getpid()]))
     async with daemon(home) as running:

@@ -15,7 +15,7 @@ import pytest
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.comm.home import CommHome
-from sot_tui.engine.control_socket import file_changes, listener, replay, server
+from sot_tui.engine.control_socket import acceptor, dispatcher, file_changes, listener, replay, server
 from sot_tui.engine.control_socket.ops import connection
 from sot_tui.engine.terminals.row import TerminalPhase
 from tests.support.control_client import ControlClient, hello, request, request_like_script
@@ -206,7 +206,7 @@ async def test_request_over_the_concurrency_limit_waits_for_an_answer(one: InPro
 
 
 async def test_process_that_spreads_requests_over_connections_gets_only_its_share(one, monkeypatch):
-    monkeypatch.setattr(server, "REQUESTS_PER_PROCESS", 1)
+    monkeypatch.setattr(dispatcher, "REQUESTS_PER_PROCESS", 1)
     one.rows.hold = asyncio.Event()
     async with ControlClient(one.path) as first, ControlClient(one.path) as second:
         for name, caller in (("a", first), ("b", second)):
@@ -234,11 +234,11 @@ async def test_client_that_has_closed_its_write_side_still_gets_its_answer(one: 
 async def test_two_hundred_concurrent_clients_each_get_their_answer(one: InProcessDaemon) -> None:
     answers = await asyncio.gather(*(request_like_script(one.path, "ping", {}) for _ in range(200)))
     assert answers == [{"ok": True}] * 200
-    await eventually(lambda: not one.server.list_clients())
+    await eventually(lambda: not one.server.roster.list_clients())
 
 
 async def test_client_over_the_limit_is_closed_at_once(one: InProcessDaemon, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(server, "CONNECTIONS_LIMIT", 2)
+    monkeypatch.setattr(acceptor, "CONNECTIONS_LIMIT", 2)
     async with ControlClient(one.path) as first, ControlClient(one.path) as second, ControlClient(one.path) as third:
         await first.send_hello()
         await second.send_hello()
@@ -253,7 +253,7 @@ async def test_burst_of_clients_does_not_exceed_the_limit(
     one: InProcessDaemon, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Up to 512 connections (docs/reference/socket.md) wait in the listener's queue and are accepted in turn."""
-    monkeypatch.setattr(server, "CONNECTIONS_LIMIT", 2)
+    monkeypatch.setattr(acceptor, "CONNECTIONS_LIMIT", 2)
     with ExitStack() as stack:
         knocking = [stack.enter_context(socket.socket(socket.AF_UNIX)) for _ in range(6)]
         for each in knocking:
@@ -266,7 +266,7 @@ async def test_burst_of_clients_does_not_exceed_the_limit(
         assert shut() == 4
         async with ControlClient(one.path) as late:
             assert await late.read_to_eof() == b""
-    await eventually(lambda: not one.server._connection_tasks)
+    await eventually(lambda: not one.server._acceptor._connection_tasks)
     async with ControlClient(one.path) as late:
         await late.send_hello()
 
@@ -286,7 +286,7 @@ async def test_client_that_reads_no_events_is_dropped_and_delays_nobody(one: InP
         await other.send_hello()
         for _ in range(2 * connection.EVENTS_BYTES // len(text)):
             assert (await other.ask("agent.send", {"from": "a", "to": "", "text": text}))["ok"] is True
-        await eventually(lambda: len(one.server.list_clients()) == 1)
+        await eventually(lambda: len(one.server.roster.list_clients()) == 1)
         assert ("the connection of fe@desk was dropped: it does not take its events", False) in one.log
         assert await other.ask("ping", {}) == {"ok": True}
 
@@ -301,7 +301,7 @@ async def test_client_that_does_not_read_its_answer_in_time_is_dropped(
         slow.reader._transport.pause_reading()  # type: ignore[attr-defined]  # as above
         for number in range(4):
             slow.send(request("workspace.list", {}, number))
-        await eventually(lambda: not one.server.list_clients())
+        await eventually(lambda: not one.server.roster.list_clients())
     assert one.log == [("the connection of fe@desk was dropped: it did not take a frame within 0.1 s", False)]
 
 
@@ -478,7 +478,7 @@ async def test_registry_is_not_read_without_clients_and_a_new_client_is_told_onc
             await caller.send_hello()
             seen = disk.looks
             await eventually(lambda: disk.looks >= seen + 2)
-        await eventually(lambda: not one.server.list_clients())
+        await eventually(lambda: not one.server.roster.list_clients())
         for _ in range(30):  # what was under way ends; one long sleep could pass while this process stands still
             await asyncio.sleep(0.01)
         seen = disk.looks

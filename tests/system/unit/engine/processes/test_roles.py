@@ -115,7 +115,7 @@ def test_state_from_a_newer_version_and_its_lock_are_left_alone(home):
 def test_remote_or_suspended_window_cannot_take_over(monkeypatch, remote, is_stopped):
     monkeypatch.setattr(processes, "is_stopped_by_signal", lambda _: is_stopped)
     peer = SimpleNamespace(window=True, pid=1, hello=SimpleNamespace(remote=remote))
-    engine = SimpleNamespace(server=SimpleNamespace(list_clients=lambda: [peer]))
+    engine = SimpleNamespace(server=SimpleNamespace(roster=SimpleNamespace(list_clients=lambda: [peer])))
     assert host_or_client._can_other_dashboard_take_over(engine) == (not remote and not is_stopped)
 
 
