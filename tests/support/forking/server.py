@@ -91,7 +91,7 @@ def _import_dashboard():
     from sot_tui.base import preload
 
     preload.import_reachable_modules("sot_tui.screens.launch")
-    preload.import_modules_one_by_one = lambda _root: iter(())  # a fork need not search the sources again
+    preload.import_modules_one_by_one = lambda *_: iter(())  # a fork need not search the sources again
 
 
 def _enter_namespaces(pid, *kinds):
