@@ -22,7 +22,7 @@ from sot_tui.fleet.planned.task_file import StoredTask
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.terminals import ENDED_BY_USER
 from sot_tui.fleet.turns.last_turn import has_gone_on
-from sot_tui.fleet.turns.turn_file import TURN_FILE
+from sot_tui.fleet.turns.turn_file import TURN_FILE, NumberedTurns
 from sot_tui.fleet.turns.values import TurnState
 from sot_tui.git.decisions.values import Decision
 from sot_tui.git.pulls.values import CombinedRequestPart, PullRequestStatus, ReturnedTask
@@ -164,4 +164,4 @@ async def test_engine_counts_on_while_it_cannot_save_and_saves_later(engine):
     assert [fault.service for fault in core.fleet.service_failures] == ["turn numbers"]
     os.rmdir(path)
     await asyncio.sleep(5)
-    assert TURN_FILE.load_or_empty(core.home.disk, os.environ) == (core.fleet.turns, 2)
+    assert TURN_FILE.load_or_empty(core.home.disk, os.environ) == NumberedTurns(core.fleet.turns, 2)

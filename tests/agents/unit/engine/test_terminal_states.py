@@ -12,7 +12,7 @@ from sot_tui.agents.terminal_status import TerminalStatus
 from sot_tui.base import paths
 from sot_tui.base.errors import UnreadableError
 from sot_tui.engine.commands import EngineUnavailable
-from sot_tui.engine.terminals import row_evidence, row_manager, services
+from sot_tui.engine.terminals import row_evidence, services
 from sot_tui.engine.terminals.capsule.run_folder import CLEAN_EXIT
 from sot_tui.engine.terminals.row import Row, TerminalPhase
 from sot_tui.engine.terminals.row_evidence import TerminalStateTracker
@@ -273,7 +273,7 @@ async def test_taking_over_terminals_invents_repeats_and_forgets_nothing(scene, 
     earlier.record_turn_start_or_end(ROW, report("working"))
     await earlier.close()
     manager = StartingManager(monkeypatch, replace(ROW, phase=TerminalPhase.STOPPED))
-    monkeypatch.setattr(row_manager, "RowManager", lambda *_, **__: manager)
+    monkeypatch.setattr(services, "RowManager", lambda *_, **__: manager)
     core = scene.make_core(make_fleet(make_row("working")))
     core.home_ready.set()
     terminals = core.get(services.TerminalServices)
@@ -295,7 +295,7 @@ async def test_taking_over_terminals_invents_repeats_and_forgets_nothing(scene, 
 
 
 async def test_change_that_an_earlier_engine_saw_is_not_reported_again(scene, monkeypatch):
-    monkeypatch.setattr(row_manager, "RowManager", lambda *_, **__: StartingManager(monkeypatch))
+    monkeypatch.setattr(services, "RowManager", lambda *_, **__: StartingManager(monkeypatch))
     core = scene.make_core(make_fleet())
     core.home_ready.set()
     terminals = core.get(services.TerminalServices)
