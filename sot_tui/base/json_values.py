@@ -18,7 +18,7 @@ import msgspec
 
 from sot_tui.base.records import Record
 
-_SCALARS = frozenset({str, int, float, bool, type(None)})
+_PLAIN = frozenset({str, int, bool, type(None)})
 _MAX_TIME = 1 << 35
 """The largest integer that is accepted for a float. Most floats are times, and formatting a later one fails."""
 
@@ -33,7 +33,7 @@ def encode_value(value: Any) -> Any:
     for part, encoded in _pair_parts(value, data):
         if isinstance(part, Record):
             keys = _get_keys(type(part))
-            for name in getattr(part, "NONE_AS_ZERO", ()):
+            for name in part.NONE_AS_ZERO:
                 encoded[keys[name]] = getattr(part, name) or 0.0
             for name in part.OMITTED_IF_EMPTY:
                 if not getattr(part, name):
@@ -63,7 +63,7 @@ def decode_value(kind: Any, data: Any, *, lenient: bool = False) -> Any:
             # `forbid_unknown_fields` is fixed for each class, but the same records are in commands and in files.
             if not lenient and (unknown := encoded.keys() - part.__struct_encode_fields__):
                 raise JsonDecodingError(f"unknown field {min(unknown)!r}")
-            for name in getattr(part, "NONE_AS_ZERO", ()):
+            for name in part.NONE_AS_ZERO:
                 msgspec.structs.force_setattr(part, name, getattr(part, name) or None)
         elif isinstance(part, float) and isinstance(encoded, int) and abs(encoded) > _MAX_TIME:
             raise JsonDecodingError(f"{encoded} is too large")
@@ -90,13 +90,13 @@ def _get_keys(kind: type[Record]) -> dict[str, str]:
 
 
 def _pair_parts(value: Any, data: Any) -> Iterator[tuple[Any, Any]]:
-    """Yield a value and everything inside it, each with its JSON data."""
+    """Yield a value and what is inside it, each with its JSON data. What is `_PLAIN` needs no second look."""
     pairs = [(value, data)]
     while pairs:
         value, data = pairs.pop()
-        yield value, data
-        if type(value) in _SCALARS:
+        if type(value) in _PLAIN:
             continue
+        yield value, data
         if isinstance(value, Record):
             pairs += [(getattr(value, name), data[key]) for name, key in _get_keys(type(value)).items() if key in data]
         elif isinstance(value, (dict, frozendict)):

@@ -17,8 +17,10 @@ finally:
 class Record(Struct, frozen=True):
     """An immutable value with named fields. Two records are equal if their types and their fields are."""
 
+    NONE_AS_ZERO: ClassVar[tuple[str, ...]] = ()
+    """The fields that are `float | None` in Python, while JSON has `0.0` for None."""
     OMITTED_IF_EMPTY: ClassVar[tuple[str, ...]] = ()
     """The fields that JSON has only if they have a value."""
 
     replace = Struct.__replace__
-    """Return a copy in which the named fields have new values."""
+    """Return a copy in which the named fields have new values. `typings/record_plugin.py` has mypy check them."""
