@@ -54,7 +54,7 @@ class RowTable:
         # Other fields may have changed during the save, so `updated` itself could be out of date.
         managed.row = managed.row.replace(**changes)
 
-    def update(self, managed: ManagedTerminal, **changes: object) -> None:
+    def update(self, managed: ManagedTerminal, **changes: Any) -> None:
         """Change fields of a terminal in memory, and notify the listeners if anything changed."""
         updated = managed.row.replace(**changes)
         if updated != managed.row:

@@ -6,6 +6,7 @@ agents share (`_get_data_shared_by_all_entries`), on its own marks and git statu
 
 from collections import Counter
 from dataclasses import dataclass
+from typing import Any
 
 from sot_tui.fleet import labels, overview
 from sot_tui.fleet.lifecycle.phases import Cause
@@ -48,7 +49,8 @@ def _get_data_shared_by_all_entries(fleet: Fleet) -> Fleet:
 
     Any new field of `Fleet` is included automatically.
     """
-    return fleet.replace(**dict.fromkeys((*JOINED_FIELDS, *_UNUSED_FIELDS, "git")))
+    blanks: dict[str, Any] = dict.fromkeys((*JOINED_FIELDS, *_UNUSED_FIELDS, "git"))
+    return fleet.replace(**blanks)
 
 
 def _depends_on_other_agents(entry: overview.AgentListEntry, marks: UserMarks, now: float) -> bool:

@@ -12,7 +12,7 @@ changes, so that it notices a dead connection.
 import asyncio
 import json
 from functools import partial
-from typing import Any, cast
+from typing import Any
 
 from sot_tui.agents.channels.request_form import list_or_empty
 from sot_tui.base import json_values, processes
@@ -212,7 +212,7 @@ async def run_command(context: OpContext, request: OpRequest) -> OpReply:
         return denied
     if isinstance(command, UsesCallerEnvironment):
         # The pid comes from the kernel, whatever the command itself claims.
-        command = cast("Any", command.replace(caller_pid=request.peer.pid))
+        command = command.replace(caller_pid=request.peer.pid)
     if "once" in request.as_dict():
         return await _run_command_at_most_once(context, request, command, origin)
     outcome = await _run_command_for_peer(context, request.peer, command, origin)
