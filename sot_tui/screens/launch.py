@@ -286,4 +286,10 @@ def redirect_python_warnings_to_log() -> None:
         os.environ, f"{category.__name__} at {filename}:{lineno}"
     )
     threading.excepthook = lambda args: crash_log.log_warning(os.environ, "a thread failed", args.exc_value)
-    sys.unraisablehook = lambda args: crash_log.log_warning(os.environ, "an exception was ignored", args.exc_value)
+    sys.unraisablehook = lambda args: _log_ignored_exception(args.exc_value)
+
+
+def _log_ignored_exception(error: BaseException | None) -> None:
+    # Once Python shuts down, no lazy import can be resolved: neither in a library's finalizer, nor for the log.
+    if not sys.is_finalizing():
+        crash_log.log_warning(os.environ, "an exception was ignored", error)
