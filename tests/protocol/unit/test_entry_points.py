@@ -15,7 +15,6 @@ from sot_tui.base import config, options, paths, processes, toml_file
 from sot_tui.cli import dispatch
 from sot_tui.client import bridge, daemon_lock, topology
 from sot_tui.engine.daemon import moving, restart
-from sot_tui.setup import libraries
 
 pytestmark = pytest.mark.guard
 
@@ -110,7 +109,7 @@ def test_no_later_file_can_take_the_number_of_a_closed_stdin():
 
 def test_dashboard_does_not_open_if_a_pinned_library_has_another_version(monkeypatch, capfd):
     monkeypatch.setenv("TEXTUAL_DRIVER", "any")
-    monkeypatch.setattr(libraries, "describe_library_conflict", lambda **_: "it needs textual==1")
+    monkeypatch.setattr("sot_tui.cli.dashboard.describe_library_conflict", lambda **_: "it needs textual==1")
     monkeypatch.setattr("sot_tui.screens.launch.main", must_not_run)
     with mock.patch.object(signal, "signal"), mock.patch.object(gc, "disable"):
         assert dispatch.main([]) == 1
