@@ -80,7 +80,7 @@ def _measure_rows(name: str, folder: Path) -> Iterator[tuple[str, ...]]:
     while figure := _call_with_timeout(partial(next, figures, None)):
         rounds = min(figure.rounds, _QUICK_ROUNDS) if "--quick" in sys.argv else figure.rounds
         try:
-            yield table.format_result_cells(_call_with_timeout(partial(measure_figure, figure.replace(rounds=rounds))))
+            yield table.format_result_cells(_call_with_timeout(partial(measure_figure, figure._replace(rounds=rounds))))
         except Exception as error:  # noqa: BLE001  (the other figures must still be measured)
             traceback.print_exception(error)
             yield table.format_failure_cells(figure.name, error)

@@ -114,8 +114,6 @@ class _MutantGenerator(ast.NodeVisitor):
             self._line_offsets.append(self._line_offsets[-1] + len(line))
 
     def visit(self, node: ast.AST) -> None:
-        if isinstance(node, ast.If) and "TYPE_CHECKING" in ast.unparse(node.test):
-            return
         outer_scope = self.scope
         if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef):
             self.scope = f"{outer_scope}.{node.name}".lstrip(".")

@@ -3,6 +3,7 @@
 import asyncio
 
 import pytest
+from msgspec.structs import astuple
 
 from sot_tui.agents.report import IDLE, WORKING, StatusReport
 from sot_tui.agents.sessions.session import INTERRUPTED
@@ -31,7 +32,7 @@ def test_pass_lapses_with_its_files_or_commits_but_not_with_its_base(project, sh
         return LapseDetector().examine([record], (), 0.0)[0].check.state
 
     tree = shop.add("a", {"x": "x\n"})
-    record = CheckRecord("a", str(tree), *shop.check("a"))
+    record = CheckRecord("a", str(tree), *astuple(shop.check("a")))
     assert examine() is CheckState.PASSED
     project.write(tree, {"y": "y\n"})
     assert examine() is CheckState.CHECKING
@@ -48,7 +49,7 @@ def test_task_that_changed_nothing_keeps_its_result_when_its_base_moves(project,
         return TurnCheck(context, folder, earlier, 600).run(reuse_pass=True, task_period=(0.0, 0.0), **options)
 
     folder = str(shop.add("a", {}))
-    record = CheckRecord("a", folder, *check(CheckDetails()))
+    record = CheckRecord("a", folder, *astuple(check(CheckDetails())))
     for name in ("newer", "newest"):
         project.commit(name)
         (record,) = LapseDetector().examine([record], (), 0.0)

@@ -12,7 +12,7 @@ from sot_tui.engine.checks.worker_jobs import SearchUntested
 from sot_tui.git.checks import run, untested
 from sot_tui.git.checks.changed_tests import CheckFiles
 from sot_tui.git.checks.results import CheckState, Hunk, PassEvidence, UntestedSearch, WorkCheck, WorkDoubts
-from sot_tui.git.checks.values import CheckDetails, CheckInputs
+from sot_tui.git.checks.values import CheckDetails, CheckInputs, CheckReport
 from tests.checks.without_workers import CHECKING, MERGE, NEXT_TURN, PASSED, checks
 from tests.checks.workshop import make_plan, stop
 from tests.planned.stand_ins import AGENT, commit, engine, make_repository
@@ -50,8 +50,8 @@ def test_search_for_untested_changes_restarts_when_the_check_is_requested_again(
     turn = run.TurnCheck(context, str(tmp_path), passed, 100)
     turn._plan_work = lambda: plan
     turn._find_doubts = lambda *_: WorkDoubts()
-    turn._check_plan = lambda _: (WorkCheck(CheckState.PASSED), passed)
-    check, _ = turn.run(reuse_pass=reuse_pass)
+    turn._check_plan = lambda _: CheckReport(WorkCheck(CheckState.PASSED), passed)
+    check = turn.run(reuse_pass=reuse_pass).check
     assert check.evidence.search.runs == runs
 
 

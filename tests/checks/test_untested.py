@@ -1,6 +1,7 @@
 """The search for changes that can be undone without any test noticing."""
 
 import pytest
+from msgspec.structs import astuple
 
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.fleet.checks.wording import describe_check_in_full, needs_a_look
@@ -25,7 +26,7 @@ def cart(project, shop):
 
 def search(shop, name, budget=6000, run_secs=0):
     """With `run_secs`, it is as if a hundred earlier runs had each taken that long."""
-    check, details = shop.check(name)
+    check, details = astuple(shop.check(name))
     if run_secs:
         details = details.with_search(UntestedSearch(runs=100, secs=100 * run_secs), details.pending)
         budget += 100 * run_secs

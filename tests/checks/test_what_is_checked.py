@@ -5,6 +5,7 @@ from contextlib import nullcontext
 from types import SimpleNamespace
 
 import pytest
+from msgspec.structs import astuple
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.git.checks import inputs, output, run
@@ -61,7 +62,7 @@ def test_merge_checks_again_if_the_tree_or_a_command_differs(project, shop, chan
 @pytest.mark.guard
 def test_failure_is_blamed_on_the_agent_only_if_the_base_passes(project, shop):
     shop.add("a", {"broken": "test_tax\x1b]0;x\x07\n"})
-    check, details = shop.check("a")
+    check, details = astuple(shop.check("a"))
     assert check.state is CheckState.FAILED
     assert check.summary.startswith("FAILED test_tax")
     assert "> FAILED test_tax" in details.fix_prompt
@@ -69,7 +70,7 @@ def test_failure_is_blamed_on_the_agent_only_if_the_base_passes(project, shop):
 
     shop.add("b", {"fine": "x\n"})
     project.save(project.work, {"broken": "old\n"})
-    check, details = shop.check("b")
+    check, details = astuple(shop.check("b"))
     assert (check.state, details.fix_prompt) == (CheckState.BASE_FAILS, "")
 
 
@@ -226,7 +227,7 @@ class ScriptedProject:
             (self.tree / name).write_text(text)
         self.results += results
         turn = run.TurnCheck(self.context, str(folder or self.tree), self.details, 100)
-        check, self.details = turn.run(**{"reuse_pass": True} | options)
+        check, self.details = astuple(turn.run(**{"reuse_pass": True} | options))
         return check
 
 

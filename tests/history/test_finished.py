@@ -7,6 +7,7 @@ import time
 from pathlib import Path
 
 import pytest
+from msgspec.structs import astuple
 
 from bench.shared.transcripts import RECORDINGS_FOLDER, write_transcript
 from sot_tui.agents.transcripts.events import MAIL, USER
@@ -56,7 +57,7 @@ def test_finished_turns_of_several_days_are_grouped_by_period_and_project(home, 
     for folder, days in (("/b", 0), ("/a", 0), ("/a", 2), ("/a", 3)):
         os.utime(write_transcript(home, agent, folder, f"task {folder}", NOON - days * DAY, answered=f"done {folder}"))
     found = groups()
-    assert [(*one[:2], len(one.turns)) for one in found] == [
+    assert [(*astuple(one)[:2], len(one.turns)) for one in found] == [
         ("Today", "/a", 2), ("Today", "/b", 2), ("Earlier this week", "/a", 2),
     ]  # fmt: skip
     second, first = found[0].turns

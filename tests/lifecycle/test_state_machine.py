@@ -8,6 +8,8 @@ import random
 from copy import replace
 from dataclasses import dataclass, field
 
+from msgspec.structs import astuple
+
 from sot_tui.agents.report import BLOCKED, DONE, ERROR, IDLE, REPORT, WORKING, StatusReport
 from sot_tui.agents.sessions.session import Session
 from sot_tui.base.clock import format_timestamp
@@ -293,7 +295,9 @@ def test_nights_of_three_tasks_are_not_changed_by_looking_and_leave_no_wait_open
                 for task, status in zip(tasks, statuses, strict=True):
                     assert_promises(task, status, now)
                 seen = read_statuses([replace(task, is_seen=True) for task in tasks], now)
-                assert [status[:3] for status in seen] == [status[:3] for status in statuses], "looking changes nothing"
+                assert [astuple(status)[:3] for status in seen] == [astuple(status)[:3] for status in statuses], (
+                    "looking changes nothing"
+                )
                 later = {status.cause for status in read_statuses(tasks, now + 7200)}
                 assert not later & {Cause.WAKE_UP, Cause.MAIL}, "a timer and mail are waited for only so long"
                 assert Cause.WAIT not in later or later & {Cause.TURN, Cause.CHECK}, "a wait needs another that moves"

@@ -312,7 +312,7 @@ async def test_going_back_restores_the_conversation_and_holds_the_queue(engine, 
     await engine.enqueue("next")
     await resume_journal(engine, RETURNING, AgentLaunch("pi"))
     assert conversations.read_conversation_id(engine.core.home, rows.folder, "pi") == CONVERSATION
-    assert (rows.changes["past"][0], engine.queue.hold) == (CONVERSATION, AGENT_ENDED)
+    assert (rows.changes["past"].id, engine.queue.hold) == (CONVERSATION, AGENT_ENDED)
 
 
 # -- the notes ---------------------------------------------------------------------------------------------------------

@@ -19,6 +19,7 @@ from sot_tui.engine.machines import client as machine_client, decoding, ssh_conn
 from sot_tui.engine.machines.remote_terminal import RemoteTerminal
 from sot_tui.engine.machines.ssh_connection import SshDaemonConnection
 from sot_tui.engine.terminals import last_screen
+from sot_tui.engine.terminals.capsule import capsule_protocol
 from sot_tui.engine.terminals.capsule.capsule_client import CapsuleUnreachable
 from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
 from sot_tui.engine.window.window_client import CollectedReply, RequestNotSent
@@ -209,7 +210,8 @@ async def feed_terminal(terminal, messages):
 
 def push_screen():
     fields = json.loads(encode_screen())
-    state = asdict(TerminalSnapshot(None, "\x1b[2J", lag=0, synchronizing=False)) | {"intake": asdict(TAKEN_IN)}
+    snapshot = TerminalSnapshot(None, "\x1b[2J", lag=0, synchronizing=False)
+    state = json.loads(capsule_protocol.encode_line(asdict(snapshot) | {"intake": asdict(TAKEN_IN)}))
     return {**fields, **fields.pop("parts")[0], "id": 0, **state}
 
 

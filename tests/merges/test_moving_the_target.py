@@ -5,6 +5,7 @@ import os
 from contextlib import ExitStack
 
 import pytest
+from msgspec.structs import astuple
 
 from sot_tui.agents.occupant import AgentOrShellInFolder
 from sot_tui.base import paths
@@ -216,7 +217,7 @@ def test_file_in_the_way_blocks_the_target_unless_a_killed_merge_wrote_it(repo):
     assert "would overwrite link" in inspect(repo, "link/new").blocker
     assert inspect(repo, *map(str, range(200))).blocker == ""
     write_journal(repo, repo.base, repo.head(), "1")
-    assert inspect(repo, "file")[1:3] == ("", True)
+    assert astuple(inspect(repo, "file"))[1:3] == ("", True)
 
 
 def test_plan_says_what_is_in_the_way_if_the_target_folder_is_in_use(project):

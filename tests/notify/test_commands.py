@@ -11,7 +11,7 @@ import pytest
 from sot_tui.base.errors import RefusedError
 from sot_tui.cli.commands import notify, notifyd
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.notify import sender, settings, socket_lines
+from sot_tui.notify import sender, settings
 from sot_tui.notify.decision_log import PushSendResult
 from sot_tui.notify.phone import listener, switch
 from tests.support.in_process_commands import engine, run
@@ -34,7 +34,7 @@ def server(monkeypatch):
     monkeypatch.delenv("TMUX_PANE", raising=False)
     monkeypatch.setattr(sender.PushSender, "send", stand_in.send)
     monkeypatch.setattr(listener, "check_topic_is_readable", stand_in.read)
-    monkeypatch.setattr(socket_lines, "submit_to_notify_daemon", stand_in.submit)
+    monkeypatch.setattr(notify, "submit_to_notify_daemon", stand_in.submit)
     return stand_in
 
 

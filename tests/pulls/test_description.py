@@ -4,10 +4,11 @@ import json
 from unittest.mock import Mock
 
 import pytest
+from msgspec.structs import astuple
 
 from sot_tui.agents.sessions.session import Session
 from sot_tui.git.pulls import description
-from sot_tui.git.pulls.description import PullRequestText
+from sot_tui.git.pulls.description import ConversationSummary, PullRequestText
 from sot_tui.git.pulls.push import CommitSummary
 from tests.worktrees.conftest import shop
 
@@ -38,7 +39,7 @@ def test_title_prefers_a_commit_if_the_conversation_has_only_a_prompt(tmp_path, 
 @pytest.mark.guard
 def test_suggested_text_has_no_control_characters_and_follows_no_link(shop):
     conversation = description.ConversationSummary("a\x1bb", "c\x1bd")
-    assert "\x1b" not in "".join(description.suggest_title_and_body("", "wt/a", (), conversation, ""))
+    assert "\x1b" not in "".join(astuple(description.suggest_title_and_body("", "wt/a", (), conversation, "")))
     shop.sh("ln -s /secret pull_request_template.md; save a 1")
     assert description.read_template(str(shop.top), "HEAD") == ""
 
@@ -46,7 +47,9 @@ def test_suggested_text_has_no_control_characters_and_follows_no_link(shop):
 @pytest.mark.guard
 def test_title_is_still_suggested_if_the_transcript_is_unreadable(monkeypatch):
     monkeypatch.setattr(description.logs, "open_transcript", Mock(side_effect=OSError))
-    assert description.read_session_title_and_last_answer(Mock(agent="claude", title="Fix")) == ("Fix", "", False)
+    assert description.read_session_title_and_last_answer(Mock(agent="claude", title="Fix")) == ConversationSummary(
+        "Fix", "", False
+    )
 
 
 def test_body_is_the_answer_that_the_task_kept_and_not_its_later_reply_to_mail(tmp_path):

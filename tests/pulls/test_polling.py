@@ -2,7 +2,7 @@
 
 import asyncio
 import os
-from contextlib import nullcontext
+from contextlib import nullcontext, suppress
 from unittest.mock import AsyncMock, Mock
 
 import pytest
@@ -74,8 +74,9 @@ async def test_pushed_branch_is_looked_up_once_by_the_host_and_again_after_a_fai
     await poller._poll_pull_requests_of_clone(CHECKOUT.common)
     assert not await is_due_after_status(seconds=60)
     agent = Mock(work_folder=str(tmp_path), session=Mock(answer="I opened a pull request", finished=1))
-    core.turns = Mock(listen=lambda _: nullcontext(AsyncMock(**{"get.side_effect": [Mock(agent=agent), None]})))
-    await poller._look_up_mentioned_pull_requests()
+    core.turns = Mock(listen=lambda _: nullcontext(AsyncMock(**{"get.side_effect": [Mock(agent=agent), EOFError]})))
+    with suppress(EOFError):
+        await poller._look_up_mentioned_pull_requests()
     assert await is_due_after_status()
 
 
@@ -87,7 +88,7 @@ async def test_ended_folder_watch_closes_its_descriptors_once(tmp_path, monkeypa
         stops.append(stop_event)
         yield set()
 
-    monkeypatch.setattr("watchfiles.watch", watch)
+    monkeypatch.setattr(folder_changes, "watch", watch)
     monkeypatch.setattr(folder_changes, "_open_inotify", lambda _: None)
     monkeypatch.setattr(folder_changes, "os", Mock(wraps=os))
     assert [

@@ -16,7 +16,7 @@ from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError
 from sot_tui.git import checkout, checkout as checkouts, gh, runner
 from sot_tui.git.pulls import cache, query, remotes, status_text, tracking
-from sot_tui.git.pulls.cache import CachedRepositoryPullRequests, FolderPullRequestLink
+from sot_tui.git.pulls.cache import CachedRepositoryPullRequests, FolderPullRequestLink, PullRequestCacheContents
 from sot_tui.git.pulls.tracking import PullRequestTracker
 from sot_tui.git.pulls.values import APPROVED, DRAFT, MERGED, GitHubRepository, PullRequestStatus
 from sot_tui.git.runner import GitResult
@@ -365,7 +365,7 @@ def test_cache_forgets_old_repositories_and_removed_folders(tracker, hub):
     with tracker.cache.edit_under_lock() as contents:
         contents.repositories["old"] = CachedRepositoryPullRequests(polled_at=hub.home.clock.now() - cache.EXPIRY_S)
         contents.links["/none"] = FolderPullRequestLink("old", 7)
-    assert tracker.cache.read() == ({}, {})
+    assert tracker.cache.read() == PullRequestCacheContents({}, {})
 
 
 @pytest.mark.parametrize(("state", "commit", "count"), [("MERGED", "c9", 1), ("OPEN", "c9", 0), ("MERGED", "../x", 0)])

@@ -13,7 +13,7 @@ from sot_tui.engine.git import status
 from sot_tui.fleet.values.states import State
 from sot_tui.git import changes
 from sot_tui.git.changes import GitSnapshot
-from sot_tui.git.status import ChangedFile
+from sot_tui.git.status import ChangedFile, ChangedFileAndLineCounts
 from tests.reviews.service_scene import core, folder
 from tests.support.simulated_engine import settle
 
@@ -44,7 +44,7 @@ def test_line_counts_outlast_a_failed_read_but_not_the_repository(core, folder):
     ):
         service.store_and_publish_git_status(folder, snapshot)
         totals.append(core.fleet.git[folder].totals)
-    assert totals == [(1, 8, 0), (1, 8, 0), None]
+    assert totals == [ChangedFileAndLineCounts(1, 8, 0), ChangedFileAndLineCounts(1, 8, 0), None]
 
 
 @pytest.mark.shorten(status, SETTLE_SECS=0, STAT_SECS=0)

@@ -32,7 +32,7 @@ def test_database_warning_is_only_about_real_databases_and_is_harmless(tmp_path)
 
 def test_answer_is_stored_and_approved_and_what_was_removed_is_not_proposed_again(shop, monkeypatch):
     top = str(shop.top)
-    proposal = SimpleNamespace(setup="npm ci", check="npm test", unchecked="", notes=[], offers=[])
+    proposal = SimpleNamespace(setup="npm ci", check="npm test", unchecked="", notes=[], optional_steps=[])
     monkeypatch.setattr(question, "suggest_setup", lambda _: proposal)
     for answer in (ProjectRecipe(copy="'open"), ProjectRecipe(check="a\0b")):
         with pytest.raises(RefusedError):

@@ -83,7 +83,7 @@ async def test_opening_settings_from_the_palette_creates_the_file_and_applies_th
         path.write_text('[keys]\nnew_agent = "s"\n')
         return ""
 
-    monkeypatch.setattr("sot_tui.screens.mail.editor.edit_file", edit)
+    monkeypatch.setattr("sot_tui.screens.live_settings.edit_file", edit)
     async with joined_dashboard(comm_home) as opened:
         follow_settings(opened)
         await opened.pilot.press("ctrl+p", *"settings")

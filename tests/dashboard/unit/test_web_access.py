@@ -10,7 +10,7 @@ from aiohttp.test_utils import make_mocked_request
 from yarl import URL
 
 from sot_tui.base.process_backends import procfs
-from sot_tui.web import routes, server
+from sot_tui.web import server
 
 pytestmark = pytest.mark.guard
 
@@ -30,7 +30,7 @@ async def address(monkeypatch):
     loop = asyncio.get_running_loop()
     printed = loop.create_future()
     handlers = {}
-    monkeypatch.setattr(routes, "create_page_app", create_page_app)
+    monkeypatch.setattr(server, "create_page_app", create_page_app)
     monkeypatch.setattr(server, "write_stdout", printed.set_result)
     monkeypatch.setattr(loop, "add_signal_handler", handlers.__setitem__)
     monkeypatch.setattr(procfs, "find_tcp_socket_owners", lambda *_: {0})

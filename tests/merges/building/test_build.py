@@ -1,6 +1,7 @@
 """Building the result of a merge from the planned commits, by each method and with git's hooks."""
 
 import pytest
+from msgspec.structs import astuple
 
 from sot_tui.git.merges import hooks
 from sot_tui.git.merges.build import is_plain_fast_forward
@@ -93,7 +94,7 @@ def test_conflicting_files_land_only_with_a_recorded_resolution_that_is_disclose
     repo.commit(repo.a, {"one": "theirs\n"})
     repo.commit(repo.main, {"one": "ours\n"})
     plan = repo.replan()
-    assert plan.result[:2] == ("", ("one",))
+    assert astuple(plan.result)[:2] == ("", ("one",))
     for method in ("merge", "rebase"):
         assert catch_stop(build, bench, plan, method).message == "wt/a conflicts with main in one"
     repo.configure("rerere", enabled="true")

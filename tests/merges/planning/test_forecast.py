@@ -3,8 +3,10 @@
 import tempfile
 
 import pytest
+from msgspec.structs import astuple
 
 from sot_tui.git import changes, conflict_forecast
+from sot_tui.git.conflict_forecast import ConflictForecast
 from sot_tui.git.merges import order, planning
 from sot_tui.git.merges.plan import MergeOptions
 from tests.support.programs import skip_for_missing
@@ -33,9 +35,9 @@ def test_forecast_for_uncommitted_files_reports_a_conflict_or_unknown_and_writes
     ]  # fmt: skip
     assert (set(repo.git_folder.glob("objects/*/*")), list(repo.root.glob("sot-conflicts-*"))) == (before, [])
     elsewhere = other.replace(base_commit="", work_tree=other.work_tree.replace(base="next"))
-    assert predict(one.replace(base_commit=""), elsewhere) == ((), "")
+    assert predict(one.replace(base_commit=""), elsewhere) == ConflictForecast((), "")
     monkeypatch.setattr(changes, "read_git_snapshot", lambda *_, **__: changes.GitSnapshot(0, ("took too long",)))
-    assert predict(one) == ((), "took too long")
+    assert predict(one) == ConflictForecast((), "took too long")
 
 
 def test_forecast_finds_an_overlap_between_a_file_and_a_folder_of_the_same_name():
@@ -85,7 +87,11 @@ def test_forecast_says_that_a_task_will_not_land_or_cannot_be_tried(repo):
         "blocked": first.replace(target_blocker="Busy"),
     }
     _, conflicting, follower, unreadable, blocked = forecast(tasks).values()
-    assert (conflicting[:2], follower.follows, blocked.problem) == ((("a",), ("first",)), "conflicting", "Busy")
+    assert (astuple(conflicting)[:2], follower.follows, blocked.problem) == (
+        (("a",), ("first",)),
+        "conflicting",
+        "Busy",
+    )
     assert unreadable.untried
 
 

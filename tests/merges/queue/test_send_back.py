@@ -54,5 +54,5 @@ async def test_tasks_sent_back_that_share_files_each_wait_for_the_one_before(eng
         succeeded=True, message="Sent 2 back; 1 waits for the one before"
     )
     assert [type(command) for command in engine.sent] == [MarkTurnSeen, SendPrompt] * 2
-    assert (bool(engine.sent[1].when.kind), "row:a" in engine.sent[3].when) == (False, True)
+    assert (bool(engine.sent[1].when.kind), engine.sent[3].when.name == "row:a") == (False, True)
     assert (checked, engine.read_states()) == (["/src/a", "/src/b"], {"a": HANDED_BACK, "b": WAITING})

@@ -92,7 +92,7 @@ def test_job_ends_and_removes_only_what_was_shown(repo, current, landed, removal
     current.plan = current.plan.replace(rows=rows)
     run(repo, build_job(repo, {"removal_shown": removal_shown}, rows=("shown",), ignored=(".env",), files=("one",)))
     assert current.asked == ("main", (".env",), ("one",))
-    ((plan, *_),) = landed
+    (plan,) = (task.plan for task in landed)
     assert (plan.rows, not plan.keep_reason, not plan.keep_reason_if_committed) == (rows[:1], *[removal_shown] * 2)
 
 

@@ -4,6 +4,7 @@ import os
 from asyncio import sleep
 
 import pytest
+from msgspec.structs import astuple
 
 from sot_tui.agents.report import BLOCKED, DONE, ERROR, IDLE, SETTING_UP, WORKING
 from sot_tui.base.clock import format_timestamp
@@ -327,7 +328,7 @@ async def test_attempt_is_saved_when_it_begins_and_its_id_is_remembered_afterwar
     await engine.enqueue("next")
     await sleep(1)
     assert [prompt.attempt for prompt in stored] == ["plugin:1"]
-    assert QUEUE_FILE.read(engine.core.home.disk, os.environ)[:2] == ({}, ("next",))
+    assert astuple(QUEUE_FILE.read(engine.core.home.disk, os.environ))[:2] == ({}, ("next",))
 
 
 CHANGES = {

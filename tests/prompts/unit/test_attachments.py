@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from sot_tui.agents.prompts import attachments, syntax
-from sot_tui.agents.prompts.attachments import AttachmentPart, AttachmentStore
+from sot_tui.agents.prompts.attachments import AttachmentPart, AttachmentStore, ExpandedPrompt
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.task_text import make_commit_subject, make_worktree_name
@@ -95,8 +95,10 @@ def test_tags_become_images_mentions_or_paths(here, tmp_path):
     text = f"see {image.tag} and({log.tag})"
     image_path = here.get_path(image)
     log_path = here.get_path(log)
-    assert here.expand(text, images=True, mentions=True) == (("see ", f" and( @{log_path} )"), (image_path,))
-    assert here.expand(text) == ((f"see {image_path} and( {log_path} )",), ())
+    assert here.expand(text, images=True, mentions=True) == ExpandedPrompt(
+        ("see ", f" and( @{log_path} )"), (image_path,)
+    )
+    assert here.expand(text) == ExpandedPrompt((f"see {image_path} and( {log_path} )",), ())
 
 
 def test_upload_appears_only_when_it_is_whole(here, there, tmp_path):

@@ -48,7 +48,7 @@ class Account:
 
     def only(self, *parts):
         plan = self.plan()
-        return plan.replace(changes=(plan.changes[0].replace(parts=parts),), scripts="")
+        return plan.replace(changes=(plan.changes[0]._replace(parts=parts),), scripts="")
 
     def read(self):
         return json.loads(self.settings.read_text())

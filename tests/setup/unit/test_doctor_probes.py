@@ -10,7 +10,7 @@ from sot_tui.agents import claude, codex
 from sot_tui.base import processes
 from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.client import rpc
-from sot_tui.client.machines import daemon_connection, stored
+from sot_tui.client.machines import stored
 from sot_tui.comm import registry
 from sot_tui.comm.home import CommHome
 from sot_tui.hooks import install_targets, plugin
@@ -106,7 +106,7 @@ def test_failure_of_the_machine_list_or_of_one_machine_is_reported(subject, monk
     monkeypatch.setattr(stored, "list_machines", lambda *_: [stored.RemoteMachine("far", "a; b")])
     commands = []
     monkeypatch.setattr(
-        daemon_connection, "RemoteDaemonConnection", lambda *_, serve_command: refuse(commands.append(serve_command))
+        remote_checks, "RemoteDaemonConnection", lambda *_, serve_command: refuse(commands.append(serve_command))
     )
     assert "far: it is broken (sot-tui machine add 'a; b')" in problems(remote_checks.check_machines(subject))
     assert commands == [remote_checks.ssh.SERVE_IF_RUNNING]

@@ -68,7 +68,7 @@ def test_hosts_spelled_another_way_are_read_or_the_cause_is_named():
     for name in ("capital", "quoted-true"):
         assert topology.read_topology({"SOT_HOSTS": f"{FILES}/hosts-{name}.toml"}) == MachineTopology(
             "atlas",
-            {"atlas": (True, False)},
+            {"atlas": topology.MachineConfig(daemon=True)},
             (),
         )
     assert (

@@ -15,7 +15,6 @@ from sot_tui.fleet.planned.conditions import AFTER, AT, IN_TURN, MERGED, RESET, 
 from sot_tui.fleet.planned.values import STARTING_NOTE, PlannedTask
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values.prompts import PromptQueue, QueuedPrompt
-from sot_tui.git import awaited
 from sot_tui.git.awaited import AwaitedWork
 from tests.support.state_scene import LIMIT, NOW, make_fleet, make_row, running, scene
 
@@ -44,7 +43,7 @@ def git(monkeypatch):
         work = state.work
         return SimpleNamespace(read=read)
 
-    monkeypatch.setattr(awaited, "AwaitedWorkReader", create_reader)
+    monkeypatch.setattr("sot_tui.engine.planned.judge.AwaitedWorkReader", create_reader)
     return state
 
 

@@ -1,7 +1,6 @@
 """Sessions of agents that report nothing, inferred from their processes and logs."""
 
 import sqlite3
-import sys
 from contextlib import closing
 
 import pytest
@@ -136,7 +135,12 @@ def test_agent_that_cannot_be_read_is_named_and_hides_no_other(scene, monkeypatc
     scene.processes.add(500, "pi", terminal="pts/1")
     scene.write(".local/share/opencode/opencode.db", "")
     write_pi_log(scene)
-    monkeypatch.setitem(sys.modules, "sqlite3", None)  # as in a Python that was built without it
+
+    class MissingModule:
+        def __getattr__(self, name):
+            raise ModuleNotFoundError("sqlite3")
+
+    monkeypatch.setattr("sot_tui.agents.sessions.inferred_sessions.sqlite3", MissingModule())
     with scene.open_scanner() as scanner:
         assert [session.agent for session in scanner.scan_sessions()] == ["pi"]
         assert "opencode.db could not be read" in scanner.error

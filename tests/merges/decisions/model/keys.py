@@ -7,7 +7,7 @@ from unittest.mock import patch
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.window.connection import EngineConnection
 from sot_tui.screens.app import SotApp
-from sot_tui.screens.merges import opening
+from sot_tui.screens.list import opening
 from sot_tui.screens.reviews.status_text import find_git_status
 from tests.support.screens.real_engine import OpenDashboard
 

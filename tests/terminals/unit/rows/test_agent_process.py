@@ -8,7 +8,7 @@ from types import SimpleNamespace
 import pytest
 
 from sot_tui.engine.terminals.capsule import agent_process, capsule_protocol
-from sot_tui.engine.terminals.capsule.agent_process import AgentProcess
+from sot_tui.engine.terminals.capsule.agent_process import AgentExitStatus, AgentProcess
 
 pytestmark = pytest.mark.guard
 
@@ -49,7 +49,7 @@ def test_stop_escalates_its_signals_on_time_and_ends_with_the_agent(agent, monke
     exits = iter([(NO_PID + 1, 0), (0, 0), (NO_PID, 3 << 8), (0, 0)])
     monkeypatch.setattr(os, "waitpid", lambda *_: next(exits))
     assert (agent.send_due_stop_signals(0), agent.signals) == (5, [signal.SIGHUP, signal.SIGCONT])
-    assert (agent.reap_children(), agent.reap_children()) == (None, (3, None))
+    assert (agent.reap_children(), agent.reap_children()) == (None, AgentExitStatus(3, None))
     assert (agent.send_due_stop_signals(60), len(agent.signals), agent.queue_input(b"x")) == (None, 2, False)
 
 
@@ -71,7 +71,7 @@ def test_agent_counts_as_gone_if_its_terminal_or_status_is_lost(agent, monkeypat
     monkeypatch.setattr(os, "waitpid", find_no_child)
     agent.fd = -1
     assert (agent.queue_input(b"x"), agent.pending_input, agent.read_available_output()) == (True, b"", None)
-    assert agent.reap_children() == (None, None)
+    assert agent.reap_children() == AgentExitStatus(None, None)
 
 
 def test_agent_that_ignores_a_stop_is_terminated_and_finally_killed(agent):

@@ -150,5 +150,5 @@ def test_codex_on_its_list_of_tasks_says_how_to_go_on(heading):
 
 def test_hint_that_wraps_in_a_narrow_terminal_is_no_draft():
     rows = ["", "▄" * 38, " > \x1b[7m \x1b[m Type your message or", "   @path/to/file", "▀" * 38, " workspace"]
-    screen = draw({"size": (38, 10), "cursor": (3, 2, False), "rows": rows}).replace(modes=frozenset({PASTE}))
+    screen = draw({"size": (38, 10), "cursor": (3, 2, False), "rows": rows})._replace(modes=frozenset({PASTE}))
     assert is_at_empty_input_box(TerminalSnapshot(screen, "ready", 0, False), catalog.BUILT_IN["gemini"])

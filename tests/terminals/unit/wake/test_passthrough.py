@@ -67,7 +67,7 @@ def test_sent_rows_carry_links_and_a_reader_that_ignores_them_gets_the_text():
     assert capsule_protocol.decode_rows(part, 20) == {0: row}
     assert {len(look) for look in part["looks"]} == {5}
     del part["links"]
-    assert capsule_protocol.decode_rows(part, 20) == {0: tuple(cell.replace(link="") for cell in row)}
+    assert capsule_protocol.decode_rows(part, 20) == {0: tuple(cell._replace(link="") for cell in row)}
 
 
 @pytest.mark.slow
