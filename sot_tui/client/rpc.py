@@ -391,7 +391,7 @@ def connect_unix_socket(clock: Clock, path: str, deadline: float) -> socket | No
 
     On failure, nothing was sent.
     """
-    # Importing `socket` builds enums of hundreds of constants, which adds half to the interpreter's startup time.
+    # `socket` itself builds enums of hundreds of constants, which adds half to the start-up time of the interpreter.
     try:
         connection = _socket.socket(_socket.AF_UNIX, _socket.SOCK_STREAM)
     except PermissionError as error:  # a sandbox forbids sockets

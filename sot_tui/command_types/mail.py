@@ -8,14 +8,7 @@ from msgspec import field
 
 from sot_tui.base.clock import parse_timestamp
 from sot_tui.base.records import Record
-from sot_tui.client.command import (
-    READS,
-    WRITES,
-    Command,
-    CommandOutcome,
-    CommandResult,
-    ResultWithErrorField,
-)
+from sot_tui.client.command import READS, WRITES, Command, CommandOutcome, CommandResult, ResultWithErrorField
 from sot_tui.comm import threads
 from sot_tui.fleet.planned.conditions import StartCondition
 lazy from sot_tui.comm import questions

@@ -5,13 +5,7 @@
 
 from sot_tui.client.command import READS, Command, CommandOutcome, ResultWithErrorField
 from sot_tui.command_types.arrival_values import Arrival
-from sot_tui.command_types.copy_values import (
-    BranchUpdate,
-    CopyLocation,
-    Secrets,
-    Survey,
-    SurveyQuestion,
-)
+from sot_tui.command_types.copy_values import BranchUpdate, CopyLocation, Secrets, Survey, SurveyQuestion
 from sot_tui.command_types.terminals import UsesCallerEnvironment
 from sot_tui.fleet.planned.warnings.values import PlanWarning
 

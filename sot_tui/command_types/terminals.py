@@ -7,14 +7,7 @@ from msgspec import field
 from sot_tui.agents import catalog
 from sot_tui.agents.conversations import PastConversation
 from sot_tui.base.records import Record
-from sot_tui.client.command import (
-    READS,
-    WRITES,
-    Command,
-    CommandOutcome,
-    CommandResult,
-    ResultWithErrorField,
-)
+from sot_tui.client.command import READS, WRITES, Command, CommandOutcome, CommandResult, ResultWithErrorField
 
 NAME_TAKEN = "name_taken"
 NO_BASE = "no_base"

@@ -9,28 +9,24 @@ from collections.abc import Callable, Collection
 from typing import Protocol
 
 from sot_tui.base.records import Record
-from sot_tui.client.command import *  # noqa: F403
-from sot_tui.client.command import (
-    IN_PROCESS as IN_PROCESS,
-    Command as Command,
-    CommandOrigin as CommandOrigin,
-)
-from sot_tui.command_types.answers import *  # noqa: F403
-from sot_tui.command_types.checks import *  # noqa: F403
-from sot_tui.command_types.events import *  # noqa: F403
-from sot_tui.command_types.history import *  # noqa: F403
-from sot_tui.command_types.lifecycle import *  # noqa: F403
-from sot_tui.command_types.limits import *  # noqa: F403
-from sot_tui.command_types.locks import *  # noqa: F403
-from sot_tui.command_types.machine_setup import *  # noqa: F403
-from sot_tui.command_types.mail import *  # noqa: F403
-from sot_tui.command_types.merges import *  # noqa: F403
-from sot_tui.command_types.planned import *  # noqa: F403
-from sot_tui.command_types.prompts import *  # noqa: F403
-from sot_tui.command_types.pulls import *  # noqa: F403
-from sot_tui.command_types.reviews import *  # noqa: F403
-from sot_tui.command_types.servers import *  # noqa: F403
-from sot_tui.command_types.terminals import *  # noqa: F403
+from sot_tui.client.command import *
+from sot_tui.client.command import IN_PROCESS as IN_PROCESS, Command as Command, CommandOrigin as CommandOrigin
+from sot_tui.command_types.answers import *
+from sot_tui.command_types.checks import *
+from sot_tui.command_types.events import *
+from sot_tui.command_types.history import *
+from sot_tui.command_types.lifecycle import *
+from sot_tui.command_types.limits import *
+from sot_tui.command_types.locks import *
+from sot_tui.command_types.machine_setup import *
+from sot_tui.command_types.mail import *
+from sot_tui.command_types.merges import *
+from sot_tui.command_types.planned import *
+from sot_tui.command_types.prompts import *
+from sot_tui.command_types.pulls import *
+from sot_tui.command_types.reviews import *
+from sot_tui.command_types.servers import *
+from sot_tui.command_types.terminals import *
 from sot_tui.engine.terminals.terminal_values import (
     KeyPress as KeyPress,
     MouseInput as MouseInput,

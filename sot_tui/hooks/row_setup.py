@@ -23,15 +23,7 @@ from sot_tui.agents.definition import AgentDefinition, HookSpec
 from sot_tui.agents.talk import poll_command, tools, trusted_program
 from sot_tui.base import paths, program
 from sot_tui.fleet.planned.siblings import find_own_task
-from sot_tui.hooks import (
-    hook_entries,
-    installed_hooks,
-    plugin,
-    settings,
-    skills,
-    status_line,
-    task_briefing,
-)
+from sot_tui.hooks import hook_entries, installed_hooks, plugin, settings, skills, status_line, task_briefing
 from sot_tui.hooks.hook_input import ALLOWED_CHECK_VARIABLE
 lazy from sot_tui.comm.home import CommHome
 

@@ -18,17 +18,7 @@ from sot_tui.engine.comm.home_scan import MessageFolderScanner
 from sot_tui.engine.jobs.worker_process import WorkerDiedError
 from sot_tui.engine.service_supervisor import cancel_and_wait
 from sot_tui.git.checks.results import CheckState, WorkCheck
-from tests.checks.without_workers import (
-    AFTER_TURN,
-    CHECKING,
-    FAILED,
-    INPUTS,
-    MERGE,
-    NEXT_TURN,
-    NOT_RUN,
-    PASSED,
-    checks,
-)
+from tests.checks.without_workers import AFTER_TURN, CHECKING, FAILED, INPUTS, MERGE, NEXT_TURN, NOT_RUN, PASSED, checks
 from tests.planned.stand_ins import (
     AGENT,
     EXITED,

@@ -27,13 +27,7 @@ from sot_tui.git.shell.agent_call import AgentCall
 from sot_tui.git.shell.variables import ShellVariables
 from sot_tui.git.working_copy.values import ProjectQuestion, ProjectRecipe
 from sot_tui.setup import services
-from tests.planned.stand_ins import (
-    NOW,
-    engine,
-    git,
-    make_repository,
-    make_task,
-)
+from tests.planned.stand_ins import NOW, engine, git, make_repository, make_task
 
 __all__ = ["engine"]
 pytestmark = pytest.mark.guard

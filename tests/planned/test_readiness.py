@@ -8,10 +8,7 @@ from sot_tui.fleet.planned.conditions import AFTER, MERGED, NEXT_TURN, StartCond
 from sot_tui.fleet.planned.followers import judge_follower
 from sot_tui.fleet.usage import UsagePlan
 from sot_tui.fleet.values.prompts import Continuation, PromptQueue, QueuedPrompt
-from sot_tui.git.checks.results import (
-    CheckState,
-    TurnEnd,
-)
+from sot_tui.git.checks.results import CheckState, TurnEnd
 from tests.planned.stand_ins import (
     AGENT,
     CHECKING,

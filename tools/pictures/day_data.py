@@ -16,9 +16,7 @@ from sot_tui.base.process_proof import SystemProcessInfo, build_record_for_this_
 from sot_tui.comm import frames, inbox, registry
 from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.comm.notice_claims import NOTICE
-from sot_tui.engine.client import (
-    MessageKind,
-)
+from sot_tui.engine.client import MessageKind
 from sot_tui.fleet.agent_keys import make_conversation_key, make_terminal_agent_id
 from tests.support.fake_system import JumpingClock, MountedDisk
 from tests.support.screens.fleets import NOW

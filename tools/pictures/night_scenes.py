@@ -3,11 +3,7 @@
 import os
 import time
 
-from sot_tui.engine.client import (
-    ConfirmedMergeRequest,
-    UserConfirmedMergePlan,
-    UserMergeOptions,
-)
+from sot_tui.engine.client import ConfirmedMergeRequest, UserConfirmedMergePlan, UserMergeOptions
 from sot_tui.engine.merges.store import MergeJob, MergeJobFile
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.merges import MergeQueueEntry, MergeState

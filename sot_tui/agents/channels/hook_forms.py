@@ -16,12 +16,7 @@ from typing import Any
 
 from sot_tui.agents import claude, copilot
 from sot_tui.agents.channels import claude_choices, file_edits, request_form
-from sot_tui.agents.channels.claude_choices import (
-    EDIT_TOOLS,
-    PLAN_TOOL,
-    REFUSED,
-    PermissionChoice,
-)
+from sot_tui.agents.channels.claude_choices import EDIT_TOOLS, PLAN_TOOL, REFUSED, PermissionChoice
 from sot_tui.agents.channels.effects import ALLOW_ONCE, DENY
 from sot_tui.agents.channels.file_edits import FileSnapshot
 from sot_tui.agents.channels.request_form import (

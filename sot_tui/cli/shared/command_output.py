@@ -1,6 +1,7 @@
 """For the worktree subcommands: prints the output of a project's commands, escaped, and names its missing settings."""
 
 from contextlib import suppress
+from typing import Self
 lazy import signal
 
 from sot_tui.base.errors import SotError
@@ -17,7 +18,7 @@ class CommandOutputForwarder:
     def __init__(self) -> None:
         self._buffer = b""
 
-    def __enter__(self) -> CommandOutputForwarder:  # noqa: PYI034  (typing is not imported here)
+    def __enter__(self) -> Self:
         for signum in (signal.SIGTERM, signal.SIGHUP):
             if signal.getsignal(signum) is signal.SIG_DFL:
                 signal.signal(signum, signal.default_int_handler)

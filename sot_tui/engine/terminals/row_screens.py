@@ -6,12 +6,7 @@ from contextlib import suppress
 from sot_tui.base.records import Record
 from sot_tui.engine.terminals.capsule.capsule_client import CapsuleUnreachable, wait_for_stable_screen
 from sot_tui.engine.terminals.capsule.write_results import WriteRefused, WriteResult, WriteUnanswered
-from sot_tui.engine.terminals.row import (
-    Row,
-    TerminalPhase,
-    TerminalRequestRefused,
-    build_unknown_terminal_refusal,
-)
+from sot_tui.engine.terminals.row import Row, TerminalPhase, TerminalRequestRefused, build_unknown_terminal_refusal
 from sot_tui.engine.terminals.typist import Typist
 lazy from sot_tui.base.clock import Clock
 lazy from sot_tui.engine.terminals.row_table import ManagedTerminal

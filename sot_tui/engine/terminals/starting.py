@@ -5,11 +5,7 @@ from collections.abc import Iterable, Mapping
 from sot_tui.base.errors import SotError
 from sot_tui.base.paths import split_worktree_path
 from sot_tui.comm import names
-from sot_tui.engine.client import (
-    CreateRow,
-    EventTopic,
-    StartRowResult,
-)
+from sot_tui.engine.client import CreateRow, EventTopic, StartRowResult
 from sot_tui.engine.terminals import new_row, sharing
 from sot_tui.engine.terminals.row import TerminalRequestRefused
 from sot_tui.spawn import spawning, start_defaults

@@ -36,12 +36,7 @@ from sot_tui.wake.attempt import (
     WakeAttempt,
     WakeAttemptMode,
 )
-from sot_tui.wake.policy import (
-    UNSEEN,
-    AgentStateForWakeDecision,
-    LastWakeRecord,
-    ScheduledWakeAction,
-)
+from sot_tui.wake.policy import UNSEEN, AgentStateForWakeDecision, LastWakeRecord, ScheduledWakeAction
 lazy from sot_tui.agents.sessions.session import Session
 lazy from sot_tui.comm.home import CommHome
 lazy from sot_tui.engine.executors import ThreadRunner

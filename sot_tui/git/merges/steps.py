@@ -10,16 +10,7 @@ from sot_tui.base.errors import SotError, describe_error
 from sot_tui.git import project, remove_worktree, repos, runner
 from sot_tui.git.branches.operations import read_operation
 from sot_tui.git.decisions import guard
-from sot_tui.git.merges import (
-    cleanup,
-    fast_forward,
-    hooks,
-    locking,
-    planning,
-    target as targets,
-    uncommitted,
-    wording,
-)
+from sot_tui.git.merges import cleanup, fast_forward, hooks, locking, planning, target as targets, uncommitted, wording
 from sot_tui.git.merges.context import MergeContext, MergeFailureReason, MergeStage, MergeStoppedError
 lazy from sot_tui.git.merges.plan import MergeOptions, MergePlan
 lazy from sot_tui.git.merges.workbench import Workbench

@@ -19,9 +19,7 @@ from sot_tui.fleet.planned.warnings.project import BASE_FAILS
 from sot_tui.fleet.planned.warnings.values import PlanWarning, Solution
 from sot_tui.screens.base_screen import OPENING
 from sot_tui.screens.planned import corrections, locations, plan_text
-from sot_tui.screens.planned.plan_rows import (
-    FoldedLines,
-)
+from sot_tui.screens.planned.plan_rows import FoldedLines
 from sot_tui.screens.planned.plan_view import PlanView
 from sot_tui.screens.planned.settling import WarningSettler
 from sot_tui.screens.planned.trials import follow_trials, wait_for_trial

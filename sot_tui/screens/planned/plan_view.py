@@ -22,13 +22,7 @@ from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.dialogs.yes_no import ConfirmationButton, YesNoDialog
 from sot_tui.screens.planned import locations, plan_text
 from sot_tui.screens.planned.defaults import fill_in_defaults
-from sot_tui.screens.planned.plan_rows import (
-    PlanRow,
-    QuotedLine,
-    describe_row,
-    fold_earlier_lines,
-    paint_row,
-)
+from sot_tui.screens.planned.plan_rows import PlanRow, QuotedLine, describe_row, fold_earlier_lines, paint_row
 from sot_tui.screens.widgets.lines import LineList, LineNumberKeys, StyledTextSpan
 from sot_tui.screens.widgets.reader import TextViewer
 from sot_tui.screens.widgets.status_lines import KeyHintLine

@@ -14,13 +14,7 @@ from sot_tui.screens.dialogs.project import ask_if_due
 from sot_tui.screens.planned.from_form import plan_from_form
 from sot_tui.screens.planned.plan_dialog import Unplanned
 from sot_tui.screens.start_form.draft import reset_form
-from sot_tui.screens.start_form.form import (
-    FOLDER_IN_USE_CODES,
-    HERE,
-    FormError,
-    StartAgentForm,
-    explain_start_failure,
-)
+from sot_tui.screens.start_form.form import FOLDER_IN_USE_CODES, HERE, FormError, StartAgentForm, explain_start_failure
 from sot_tui.screens.text_box.recall import remember_prompt
 lazy from sot_tui.screens.base_screen import Dialog
 lazy from sot_tui.screens.start_form.suggestions import StartFormSuggestions

@@ -5,14 +5,7 @@ from importlib.util import find_spec
 
 from sot_tui.base import processes
 from sot_tui.base.process_backends import procfs
-from sot_tui.setup.doctor.finding import (
-    DoctorCheckInputs,
-    DoctorFinding,
-    fault,
-    ok,
-    quote_for_shell,
-    warn,
-)
+from sot_tui.setup.doctor.finding import DoctorCheckInputs, DoctorFinding, fault, ok, quote_for_shell, warn
 
 _MACOS_LIMITS = {
     "detached jobs": "on macOS an agent's background job is refused, unless it clears its environment and opens a "

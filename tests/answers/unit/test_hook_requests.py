@@ -20,13 +20,7 @@ from sot_tui.engine.answers.pending import NOT_CONFIRMED, TOO_LATE, PendingReque
 from sot_tui.engine.client import AnswerAgentRequest
 from sot_tui.fleet import needs
 from sot_tui.hooks.hook_input import HookInput
-from tests.answers.request_scene import (
-    SESSION,
-    core,
-    draw_screen,
-    returning,
-    show_session,
-)
+from tests.answers.request_scene import SESSION, core, draw_screen, returning, show_session
 from tests.support.simulated_engine import run_inline
 
 __all__ = ["core"]

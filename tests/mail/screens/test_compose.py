@@ -22,10 +22,7 @@ from sot_tui.engine.client import (
 from sot_tui.fleet.values.engine import EngineRole
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
-from sot_tui.screens.mail.compose import (
-    ComposeScreen,
-    make_compose_dialog_for_address,
-)
+from sot_tui.screens.mail.compose import ComposeScreen, make_compose_dialog_for_address
 from sot_tui.screens.mail.drafts import Draft, DraftStore
 from sot_tui.screens.mail.recipients import suggest_recipient_handles
 from sot_tui.screens.mail.screen import MessagesScreen

@@ -32,13 +32,7 @@ from sot_tui.screens.mail.unsent import AgentPicker, DraftsScreen
 from sot_tui.screens.text_box import sanitized
 from tests.mail.unit.test_sending_drafts import FAILURE, A, Engine, write_message, write_prompt
 from tests.support.screens.fleets import NOW, agents, entry, inbox_message
-from tests.support.screens.mail_fixtures import (
-    body,
-    compose_area,
-    index,
-    page_texts,
-    visible_index_lines,
-)
+from tests.support.screens.mail_fixtures import body, compose_area, index, page_texts, visible_index_lines
 from tests.support.screens.scenes import open_scene, press
 
 pytestmark = [pytest.mark.guard, pytest.mark.shorten(compose, AUTOSAVE_SECS=600)]

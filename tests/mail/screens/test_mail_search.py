@@ -9,13 +9,7 @@ import pytest
 from textual.widgets import Input
 
 from sot_tui.comm.home import CommHome
-from sot_tui.engine.client import (
-    MailSearchPosition,
-    MailSearchResult,
-    MessageKind,
-    SearchMail,
-    YesNoUnknown,
-)
+from sot_tui.engine.client import MailSearchPosition, MailSearchResult, MessageKind, SearchMail, YesNoUnknown
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.mail import shown
 from sot_tui.screens.mail.compose import ComposeScreen

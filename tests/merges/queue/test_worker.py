@@ -8,12 +8,7 @@ import pytest
 
 from sot_tui.agents.occupant import AgentOrShellInFolder
 from sot_tui.base.errors import RefusedError
-from sot_tui.engine.client import (
-    ConfirmedMergeRequest,
-    UndoMerge,
-    UserConfirmedMergePlan,
-    UserMergeOptions,
-)
+from sot_tui.engine.client import ConfirmedMergeRequest, UndoMerge, UserConfirmedMergePlan, UserMergeOptions
 from sot_tui.engine.merges import execution, worker
 from sot_tui.engine.merges.store import MergeJob
 from sot_tui.engine.merges.worker_jobs import LandMerges

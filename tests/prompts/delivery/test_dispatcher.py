@@ -14,13 +14,7 @@ from sot_tui.engine.limits.hand_over_journal import AgentLaunch, HandOver, HandO
 from sot_tui.engine.prompts import commands, escape_key, keyboard, route
 from sot_tui.engine.prompts.dispatcher import GONE_SECS
 from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus
-from sot_tui.fleet.queue_file import (
-    BY_USER,
-    INTERRUPTED,
-    QUEUE_FILE,
-    QueueFileContents,
-    StoredPromptQueue,
-)
+from sot_tui.fleet.queue_file import BY_USER, INTERRUPTED, QUEUE_FILE, QueueFileContents, StoredPromptQueue
 from sot_tui.fleet.values.prompts import Continuation
 from tests.prompts.prompt_scene import API, ENDED, LATER, SESSION, make_prompt
 from tests.support.fake_system import EPOCH, FakeMachine

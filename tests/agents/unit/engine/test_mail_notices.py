@@ -14,14 +14,7 @@ from sot_tui.engine.prompts.dispatcher import PromptDispatcher
 from sot_tui.engine.wake import channel_notices as mail_notices
 from sot_tui.fleet.values.mail import InboxSummary
 from tests.support.simulated_engine import run_inline
-from tests.support.state_scene import (
-    NOW,
-    make_entry,
-    make_fleet,
-    make_row,
-    running,
-    scene,
-)
+from tests.support.state_scene import NOW, make_entry, make_fleet, make_row, running, scene
 
 __all__ = ["scene"]
 
