@@ -9,6 +9,7 @@ import zipfile
 from io import BytesIO
 from pathlib import Path
 
+import msgspec
 import pytest
 
 from sot_tui.base import about, paths
@@ -68,6 +69,7 @@ def test_add_installs_and_stores_nothing_if_sot_tui_is_missing_or_the_host_unrea
 def test_wheel_for_another_machine_runs_as_the_same_version(tmp_path):
     name, data = adding.build_wheel()
     zipfile.ZipFile(BytesIO(data)).extractall(tmp_path)
+    (tmp_path / "msgspec").symlink_to(msgspec.__path__[0])  # -S hides our own installation, and with it the libraries
     printed = subprocess.check_output([sys.executable, "-S", "-m", "sot_tui", "--version"], cwd=tmp_path, text=True)
     assert about.get_package_version() in name
     assert about.get_package_version() in printed

@@ -27,6 +27,7 @@ _COMMAND_NOT_FOUND = 127
 _KEPT_BYTES = 1 << 20
 _SETUP = MergeFailureReason.SETUP
 _CHECK = MergeFailureReason.CHECK
+_STEP_NAMES = {_SETUP: "set-up", _CHECK: "check"}
 
 
 class StepOutcome(Record):
@@ -212,7 +213,7 @@ class ScratchCommands:
         printed = bytearray()
         cause = isolation.find_shared_install(scratch.working_copy, command, scratch.command_environ)
         if cause:
-            raise MergeStoppedError(MergeFailureReason.PROJECT, f"The {step.value} was refused: {cause}")
+            raise MergeStoppedError(MergeFailureReason.PROJECT, f"The {_STEP_NAMES[step]} was refused: {cause}")
         self._needs_teardown = True
         argv, environ = prepare_command(command, self._environ, scratch.path)
         deadline = context.home.clock.monotonic() + self._time_limit
@@ -253,7 +254,7 @@ class ScratchCommands:
         """
         plan = self._scratch.plan
         step = outcome.step
-        message = f"The {step.value} {outcome.failure}"
+        message = f"The {_STEP_NAMES[step]} {outcome.failure}"
         missing = self._list_missing_ignored_paths()
         left_out = plan.files_left_out
         ran_without = ""
@@ -268,7 +269,7 @@ class ScratchCommands:
             prompt = ""
         else:
             message += self._describe_what_is_missing(list(filter(question.is_local_settings_file, missing)), outcome)
-            subject = f"The {step.value} `{self._commands[step]}`"
+            subject = f"The {_STEP_NAMES[step]} `{self._commands[step]}`"
             if not outcome.code:
                 subject += f" {outcome.failure}, so it"
             prompt = prompts.build_failed_command_prompt(plan, subject, outcome.output)

@@ -1,0 +1,5 @@
+"""An engine that was running before the upgrade starts agents through this path."""
+
+import runpy
+
+runpy.run_module("sot_tui.git.shell.running", run_name="__main__")
