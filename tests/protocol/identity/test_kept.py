@@ -30,8 +30,7 @@ def test_files_are_private_even_with_an_open_umask(tmp_path: Path) -> None:
     person = Path(os.environ["HOME"])
     (person / ".claude").mkdir(mode=0o700)
     code = (
-        "from sot_tui.cli.commands.recordings import record; "
-        f"record.write_recording('{tmp_path}/a.cast', 80, 24, [])"
+        f"from sot_tui.cli.commands.recordings import record; record.write_recording('{tmp_path}/a.cast', 80, 24, [])"
     )
     for words in (["sot-tui", "hooks", "install"], ["python", "-c", code]):
         subprocess.run(words, umask=0, capture_output=True, check=True)

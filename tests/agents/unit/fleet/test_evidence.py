@@ -13,6 +13,7 @@ from sot_tui.agents.sessions.session import Session
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.disk import Disk
 from sot_tui.cli import dispatch
+from sot_tui.engine.terminals.capsule import capsule_protocol
 from sot_tui.fleet import from_registry
 from sot_tui.fleet.evidence import AgentStateInputs, Moment, derive_agent_state, derive_state_ignoring_background_tasks
 from sot_tui.fleet.values.fleet import Fleet
@@ -165,7 +166,10 @@ def test_reports_of_any_text_stay_within_bounds_and_survive_a_json_round_trip(fi
     found = told(*(f"state={state}:id={name}:msg={words * 500}" for state, name, words in fields))
     assert len(found.report.summary) <= report.TEXT_LIMIT
     assert len(found.report.parts) <= report.PARTS_LIMIT
-    assert terminal_status.terminal_status_from_json(json.loads(json.dumps(found))) == found
+    assert (
+        terminal_status.terminal_status_from_json(json.loads(capsule_protocol.encode_line({"signs": found}))["signs"])
+        == found
+    )
 
 
 HERE = Session("claude", "s", pid=7)
