@@ -63,7 +63,9 @@ def _build_claude_permissions(
     """`own_rules` are those that the agent has in its checkout without us."""
     permissions: dict[str, set[str]] = {}
     for rule in rules:
-        in_force = [*own.globs for own in own_rules if (own.kind, own.tool) == (rule.kind, rule.tool)]
+        in_force = [
+            pattern for own in own_rules if (own.kind, own.tool) == (rule.kind, rule.tool) for pattern in own.globs
+        ]
         names = set(_select_names(rule.globs, agent, copies.names))
         names -= set(_select_names(rule.exceptions, agent, copies.names))
         globs = _list_copy_globs(rule.globs, agent, names, (*copies.checkouts, *copies.any_worktree))
@@ -133,7 +135,7 @@ def _select_names(globs: Iterable[str], agent: AgentInProject, names: Sequence[s
 
 def _list_relative_globs(globs: Iterable[str], top: str) -> set[str]:
     """Return the globs that match only a part of a checkout, relative to its top."""
-    return {*project_rules.list_globs_within(pattern, top) for pattern in globs} - {"**"}
+    return {relative for pattern in globs for relative in project_rules.list_globs_within(pattern, top)} - {"**"}
 
 
 def _list_own_globs(globs: Sequence[str], in_force: Sequence[str], agent: AgentInProject) -> set[str]:

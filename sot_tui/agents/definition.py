@@ -296,7 +296,7 @@ class AgentDefinition(Record):
 
         By convention, the agent `robin` has `.robin`, `ROBIN.md` and `ROBIN.local.md`.
         """
-        names = [*(f".{own}", f"{own}.md", f"{own}.*.md") for own in sorted(self.own_names)]
+        names = [name for own in sorted(self.own_names) for name in (f".{own}", f"{own}.md", f"{own}.*.md")]
         names += [*self.instruction_files, *self.project_files]
         if self.folder and not self.folder.startswith("~/."):  # a folder without a dot may have none in a project
             names += sorted(self.own_names)

@@ -32,7 +32,7 @@ def list_denied_paths(environ: Mapping[str, str], main_checkout: str, copy_top: 
         for rule in project_rules.list_codex_rules(agent)
         if rule.denies and not any("**" in list_globs_within(rule.pattern, top) for top in tops)
     )
-    names = {*_list_names(top) for top in tops} if rules else set()
+    names = {name for top in tops for name in _list_names(top)} if rules else set()
     denied: set[str] = set()
     allowed = {copy, f"{main}/.git"}
     for rule in rules:
@@ -42,7 +42,7 @@ def list_denied_paths(environ: Mapping[str, str], main_checkout: str, copy_top: 
         elif rule.kind == "allow":
             allowed |= matches
     outermost: list[str] = []
-    for path in sorted({*_leave_out(path, allowed) for path in denied}, key=lambda path: f"{path}/"):
+    for path in sorted({part for path in denied for part in _leave_out(path, allowed)}, key=lambda path: f"{path}/"):
         if not (outermost and path.startswith(f"{outermost[-1]}/")):
             outermost.append(path)
     return outermost
@@ -63,7 +63,7 @@ def _find_matches(globs: Iterable[str], tops: tuple[str, str], names: Collection
         whole = pattern.removesuffix("/**")
         for shallow in {whole.replace("/**/", "/"), whole}:
             paths += glob(re.sub(r"\\(.)", r"[\1]", shallow), include_hidden=True)
-        for relative in {*list_globs_within(whole, top) for top in tops} - {"**"}:
+        for relative in {relative for top in tops for relative in list_globs_within(whole, top)} - {"**"}:
             matches = filter(compile_glob(relative).fullmatch, names)
             paths += (f"{top}/{name}" for name in matches for top in tops)
             for top in tops:  # also among installed packages

@@ -161,7 +161,7 @@ def _list_claude_sources(agent: AgentInProject) -> Iterator[_ClaudeSource]:
     for folder in dict.fromkeys((*agent.folders, *agent.originals)):
         for name in definition.project_settings:
             yield _ClaudeSource(folder, load_settings(f"{folder}/{name}"))
-    managed = [*glob(pattern) for pattern in definition.managed_settings]
+    managed = [path for pattern in definition.managed_settings for path in glob(pattern)]
     for path in (f"{own}/remote-settings.json", *managed):
         yield _ClaudeSource(agent.originals[-1], load_settings(path))
     options = agent.list_options(definition, "--disallowedTools --disallowed-tools")
@@ -252,7 +252,7 @@ def _list_meanings(pattern: str, agent: AgentInProject, folders: Sequence[str] |
         }
         if pattern.startswith("/"):
             meanings.add(pattern)
-    return {*_list_spellings(meaning) for meaning in meanings}
+    return {spelling for meaning in meanings for spelling in _list_spellings(meaning)}
 
 
 def list_codex_rules(agent: AgentInProject) -> Iterator[ReadRule]:
@@ -267,7 +267,7 @@ def list_codex_rules(agent: AgentInProject) -> Iterator[ReadRule]:
     names = ["config", *(f"{option.value}.config" for option in agent.list_options(definition, "-p --profile"))]
     files = [f"{definition.config_folder(agent.environ)}/{name}.toml" for name in names]
     files += [f"{folder}/{name}" for folder in agent.originals for name in definition.project_settings]
-    files += [*glob(pattern) for pattern in definition.managed_settings]
+    files += [path for pattern in definition.managed_settings for path in glob(pattern)]
     layers = [load_settings(path) for path in files]
     layers += list_codex_overrides(agent)
     # The work under review can add to what is denied, but cannot allow anything.
@@ -314,7 +314,7 @@ def _flatten(table: object, prefix: str = "") -> list[tuple[str, str]]:
     """Return the (path, value) pairs of a nested TOML table, with its keys joined by slashes."""
     if not isinstance(table, dict):
         return [(prefix.removesuffix("/"), table)] if isinstance(table, str) else []
-    return [*_flatten(value, f"{prefix}{key}/") for key, value in table.items()]
+    return [entry for key, value in table.items() for entry in _flatten(value, f"{prefix}{key}/")]
 
 
 def _as_list(value: object) -> list[object]:

@@ -86,7 +86,7 @@ def _build_claude_arguments(start: ReviewerStart) -> list[str]:
         settings[key] = f"cd {shlex.quote(agent.originals[-1])} && {settings[key]}"
     with open(start.private_path, "w", encoding="utf-8") as file:
         json.dump({key: value for key, value in settings.items() if key not in _CLAUDE_RIGHTS}, file)
-    kept = (*option.words for option in agent.list_options(definition, "--model --bare"))
+    kept = (word for option in agent.list_options(definition, "--model --bare") for word in option.words)
     with open(start.schema_path, encoding="utf-8") as schema:
         return [*_CLAUDE_OPTIONS, *kept, "--settings", start.private_path, "--json-schema", schema.read()]
 
@@ -139,7 +139,7 @@ def _build_codex_arguments(start: ReviewerStart) -> list[str]:
     if given:
         raise RefusedError(f"it is started with {given[0].option}, where it cannot be confined")
     own = start.agent.list_options(definition, "-c --config -p --profile -m --model --oss --local-provider")
-    options = list(arguments.strip_permission_mode(definition, [*option.words for option in own]))
+    options = list(arguments.strip_permission_mode(definition, [word for option in own for word in option.words]))
     # Codex's sandbox runs Codex's own program, which a launcher or a version manager may keep anywhere.
     find_own = ("/bin/sh", "-c", 'readlink "$(command -v apply_patch)"; command -v rg; true')
     own_paths = os.fsdecode(ask("-c", 'default_permissions=":read-only"', "sandbox", "--", *find_own)).splitlines()

@@ -145,7 +145,7 @@ async def watch_folders(
                 return
             if batch:
                 stop.last_change = time.monotonic()
-            yield {*list_path_aliases(path) for _, path in batch}
+            yield {spelled for _, path in batch for spelled in list_path_aliases(path)}
     finally:
         stop.set()
         thread.submit(changes.close)  # it runs after a pending `next` has seen `stop`

@@ -43,7 +43,9 @@ def find_data_under_old_host_or_path(
         yield problem, f"sotd moved {shell_quote(old)}"
     state = paths.tui_state_folder(environ)
     marked = [
-        *_read_snooze_or_unopened_mail_file(home, path) for path in _list_snooze_and_unopened_mail_files(home, environ)
+        old
+        for path in _list_snooze_and_unopened_mail_files(home, environ)
+        for old in _read_snooze_or_unopened_mail_file(home, path)
     ]
     for old in sorted({*find_dashboard_state_folders(home, state).values(), *marked}):
         if any(old.startswith(f"{old_home}/") for old_home in homes):

@@ -292,7 +292,7 @@ def _strip_host_suffix(handle: str, hosts: tuple[str, ...]) -> str:
 
 @lru_cache(64)
 def _compile_host_suffix_pattern(hosts: tuple[str, ...]) -> re.Pattern[str]:
-    spellings = {*(host, host.partition(".")[0]) for host in hosts if host}
+    spellings = {name for host in hosts if host for name in (host, host.partition(".")[0])}
     spellings |= {names.sanitize_name_for_handle(name, names.HOST_LIMIT) for name in spellings}
     endings = "|".join(map(re.escape, sorted(spellings)))
     return re.compile(rf"(.+?)-(?:{endings})(?:-[0-9a-f]{{6}})?", re.IGNORECASE)

@@ -158,7 +158,7 @@ def _find_kernel_locks_on_file(
         major, _, minor = mount.device.partition(":")
         if major.isdecimal() and minor.isdecimal():
             devices.add((int(major), int(minor)))
-    return [*by_file.get((device, status.st_ino), []) for device in devices]
+    return [line for device in devices for line in by_file.get((device, status.st_ino), [])]
 
 
 def _inspect_lock_process(home: CommHome, line: KernelLockEntry) -> ProcessUsingInboxLock:

@@ -273,7 +273,7 @@ def _list_files_left_by_dropped_commits(reader: GitReader, snapshot: GitSnapshot
         return set()
     ranges = [(shared, newest), (shared, snapshot.fork)]
     by_dropped, by_base = patches.read_changed_paths(reader, ranges)
-    by_task = {*(file.path, file.old_path) for file in diff_trees(reader, newest, tree)}
+    by_task = {path for file in diff_trees(reader, newest, tree) for path in (file.path, file.old_path)}
     return by_dropped - by_base - by_task
 
 

@@ -67,7 +67,7 @@ def _list_overlapping_pairs(paths: Mapping[str, _ChangedPaths]) -> list[tuple[st
             owners[path].append(top)
     pairs = set()
     for top, changed in paths.items():
-        others = {*owners.get(path, ()) for path in changed.files | changed.folders}
+        others = {other for path in changed.files | changed.folders for other in owners.get(path, ())}
         pairs |= {(min(top, other), max(top, other)) for other in others - {top}}
     return sorted(pairs)
 
@@ -172,7 +172,7 @@ def _drop_inherited_conflicts(
 ) -> _TrialMergeConflicts:
     """Return the conflicts of the first tasks of two chains, without the files in which tasks below them conflict."""
     own, *lower = (frozenset(pair) for pair in product(chain, other_chain))
-    inherited = {*between[pair].paths for pair in lower if pair in between and pair != own}
+    inherited = {path for pair in lower if pair in between and pair != own for path in between[pair].paths}
     return between[own].replace(paths=tuple(path for path in between[own].paths if path not in inherited))
 
 

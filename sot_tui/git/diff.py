@@ -119,7 +119,7 @@ def parse_patches(file: ChangedFile, patches: tuple[str, ...]) -> list[DiffLine]
     if not (file.added or file.removed):
         return []
     try:
-        rows = [*_parse_patch(f"--- a\n+++ b\n{patch}") for patch in patches]
+        rows = [row for patch in patches for row in _parse_patch(f"--- a\n+++ b\n{patch}")]
     except (UnidiffParseError, IndexError, ValueError) as error:
         raise UnreadableError(f"the diff of {file.path} is malformed") from error
     return rows or [DiffLine(NOTE, "Too many lines to show here")]

@@ -72,7 +72,7 @@ def read_git_config(folder: str) -> list[tuple[str, str]]:
 def parse_project_settings(config: Sequence[tuple[str, str]]) -> ProjectSettings:
     """Pick the `sot-tui.*` values from a list of git settings."""
     last = {key: value.strip() for key, value in config}
-    generated = (*value.replace(",", " ").split() for key, value in config if key == "sot-tui.made")
+    generated = (word for key, value in config if key == "sot-tui.made" for word in value.replace(",", " ").split())
     keys = ("setup", "check", "method", "copy", "teardown")
     setup, check, method, copy, teardown = (last.get(f"sot-tui.{key}", "") for key in keys)
     patterns = tuple(filter(None, (word.removeprefix("./").removesuffix(",") for word in _split_words(copy))))

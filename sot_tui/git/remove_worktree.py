@@ -245,7 +245,7 @@ def _save_reflog_commits(top: str, tree: Worktree, *refs: str) -> None:
     )
     commits = [line.split() for line in unreachable.splitlines()]
     # Saving the commits that are no other's parent keeps all of them reachable.
-    for tip in sorted({ids[0] for ids in commits} - {*ids[1:] for ids in commits}):
+    for tip in sorted({ids[0] for ids in commits} - {parent for ids in commits for parent in ids[1:]}):
         save_commit_as_backup_ref(top, REFLOG_REFS, tree.branch, tip)
 
 

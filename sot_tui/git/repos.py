@@ -102,7 +102,9 @@ def find_path_merge_would_overwrite(path: str, base: str) -> str:
     if not untracked.ok:
         raise UnreadableError(f"git did not say what {base} brings, and what lies here: {untracked.error}")
     # A new file also destroys a folder of the same name, and a new folder destroys a file of the same name.
-    occupied = {*_path_and_parents(name) for name in untracked.out.split(b"\0")} if added.out else set()
+    occupied = (
+        {prefix for name in untracked.out.split(b"\0") for prefix in _path_and_parents(name)} if added.out else set()
+    )
     files = set(untracked.out.split(b"\0"))
     for name in filter(None, added.out.split(b"\0")):
         collision = (

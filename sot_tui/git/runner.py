@@ -304,7 +304,7 @@ def build_git_command(
         environ["LC_ALL"] = "C"
         settings = (_NO_FILE_MONITOR, *settings)
     environ |= extra_env or {}
-    options = [*("-c", setting) for setting in settings]
+    options = [word for setting in settings for word in ("-c", setting)]
     return GitCommand(["git", *_build_location_options(folder), *options, *args], environ)
 
 

@@ -161,7 +161,7 @@ class TranscriptArchive:
                 ends = [os.pread(descriptor, _CHUNK_BYTES, offset) for offset in {0, max(0, file.size - _CHUNK_BYTES)}]
         except OSError:
             return False
-        origins = [*re.findall(file.source.format.origin, data) for data in ends]
+        origins = [origin for data in ends for origin in re.findall(file.source.format.origin, data)]
         return bool(origins) and all(origins)
 
     def read_lines(self, file: TranscriptFile, *, with_work: bool = False) -> Iterator[tuple[int, bytes]]:

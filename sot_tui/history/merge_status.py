@@ -105,7 +105,7 @@ class BranchMergeHistory:
                 ids = [commit.id for commit in reversed(commits) if commit.id not in self._unmerged]
                 self._unmerged.update(landed.find_reverted_commits(reader, target.commit, ids))
             merged += [_read_git_log_commits(top, since, item, "--not", base, *target.remotes) for item in squashed]
-            self._commits = self._own_commits = [*commits for commits in merged]
+            self._commits = self._own_commits = [commit for commits in merged for commit in commits]
             if not merged and any(item.startswith(f"{landed.DISCARDED_REFS}/{name}/") for item in refs):
                 return NOT_MERGED
             if self._unmerged:
@@ -125,7 +125,7 @@ class BranchMergeHistory:
         """Return the files that a turn changed, and their merge status ("" if there is nothing to merge)."""
         files = {path.removeprefix(f"{self.top}/") for path in edited}
         files |= {path for path, modified_at in self._dirty.items() if began <= modified_at <= ended}
-        files |= {*commit.paths for commit in self._own_commits if began <= commit.at <= ended}
+        files |= {path for commit in self._own_commits if began <= commit.at <= ended for path in commit.paths}
         first_commits = {
             path: commit.id for commit in self._commits if commit.at >= began for path in commit.paths if path in files
         }

@@ -35,7 +35,7 @@ def find_settings_that_disable_hooks(
     user_files = [f"{definition.config_folder(environ)}/{name}" for name in definition.settings]
     folders = [start_folder] if start_folder else _list_cwd_and_repository_root()
     user_files += [f"{folder}/{name}" for folder in folders for name in definition.project_settings]
-    managed = [*sorted(glob(pattern)) for pattern in definition.managed_settings]
+    managed = [path for pattern in definition.managed_settings for path in sorted(glob(pattern))]
     blockers = []
     for paths, extra_keys, fix_prefix in (
         (user_files, (), ""),

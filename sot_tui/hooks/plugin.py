@@ -81,7 +81,7 @@ def find_admin_managed_setting(
     if not key:
         return "", None
     cached = start_options.get_hook_loading_options(definition).cached_policy
-    files = [*sorted(glob(pattern)) for pattern in definition.managed_settings]
+    files = [path for pattern in definition.managed_settings for path in sorted(glob(pattern))]
     for path in (*files, f"{definition.config_folder(environ)}/{cached}"):
         with suppress(SotError):
             value = settings.read_effective_settings(home, path).get(key)

@@ -270,7 +270,7 @@ def _get_enabled_settings_sources(definition: AgentDefinition) -> tuple[str, ...
     """Return which settings sources (user, project, local) the agent's command line tells it to load."""
     option = start_options.get_hook_loading_options(definition).sources
     # `--option=value` and `--option value` mean the same.
-    argv = [*arg.split("=", 1) for arg in definition.start]
+    argv = [part for arg in definition.start for part in arg.split("=", 1)]
     values = [value for arg, value in pairwise(argv) if option and arg == option]
     return tuple(map(str.strip, values[-1].split(","))) if values else installed_hooks.SETTING_SOURCES
 

@@ -56,7 +56,7 @@ class Keymap:
         if not (action.gives_way or action.added_keys):
             return
         others = list_active_actions(action.where)
-        bound = {*self.changes.get((other.where, other.name), ()) for other in others}
+        bound = {key for other in others for key in self.changes.get((other.where, other.name), ())}
         defaults = get_default_keys(action)
         if action.gives_way and bound.intersection(defaults):
             self.changes[action.where, action.name] = ()

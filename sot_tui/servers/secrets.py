@@ -61,7 +61,7 @@ def _list_denied_only_here(project: str, names: list[str]) -> set[str]:
     if not denied_names:
         return set()
     with TemporaryDirectory() as folder:
-        for settings in (*table.project_settings for table in catalog.BUILT_IN.values()):
+        for settings in (name for table in catalog.BUILT_IN.values() for name in table.project_settings):
             os.makedirs(os.path.dirname(f"{folder}/{settings}"), exist_ok=True)
             with open(f"{folder}/{settings}", "wb") as file:
                 file.write(runner.run_git(project, "show", f"HEAD:{settings}").out)

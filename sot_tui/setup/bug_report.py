@@ -77,7 +77,7 @@ def _read_recent_errors(disk: Disk, path: str) -> list[str]:
             entries[-1].append(f"    {frame['file']}:{frame['line']} in {frame['function']}")
         elif entries and (exception := _EXCEPTION.fullmatch(line)):
             entries[-1].append(f"  {exception['type']}")
-    return [*_shorten(entry) for entry in entries[-_MAX_ERRORS:]]
+    return [line for entry in entries[-_MAX_ERRORS:] for line in _shorten(entry)]
 
 
 def _shorten(entry: list[str]) -> list[str]:

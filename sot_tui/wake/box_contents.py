@@ -35,7 +35,7 @@ class BoxContents(Record):
         cursor = self.screen.cursor_y
         rows = [self._read_row(cursor, self._find_cursor_column())]
         rows += map(self._read_row, range(cursor + 1, self.box.last + 1))
-        letters = [*_list_letters(_remove_scrollbar(row)) for row in rows]
+        letters = [letter for row in rows for letter in _list_letters(_remove_scrollbar(row))]
         letters += self._list_typed_letters_below_box()
         return "" if self._is_drawn_as_hint(letters) else join_cell_text(tuple(letters))
 
@@ -53,7 +53,7 @@ class BoxContents(Record):
         if not shown:
             # Where nothing marks the box's end, only the hint proves that no text follows an empty first line.
             return not box.may_go_on and (box.first == box.last or self._has_only_spare_rows())
-        letters = [*_list_letters(self._read_row(row)) for row in range(box.first, box.last + 1)]
+        letters = [letter for row in range(box.first, box.last + 1) for letter in _list_letters(self._read_row(row))]
         if lines[0].strip() and re.match(self.style.hint, shown):
             return not self._has_placeholder(letters)
         letters = [letter for letter in letters if not re.fullmatch(self.style.decoration, letter.data)]

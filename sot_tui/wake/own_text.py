@@ -120,7 +120,7 @@ def _shows_with_placeholders(contents: BoxContents, shown: str, text: str, image
     parts, runs = _split_at_placeholders(shown, style)
     if not runs:
         return False
-    labels = [*run for run in runs]
+    labels = [label for run in runs for label in run]
     image_count = sum(1 for label in labels if _IMAGE_LABEL.match(label))
     if images is not None and image_count > images + sum(1 for word in text.split() if _IMAGE_PATH_END.search(word)):
         return False

@@ -44,7 +44,7 @@ def _find_own_instructions(environ: Mapping[str, str], folder: str, argv: Sequen
         return of_project
     profiles = [argument.value for argument in given if argument.matches_any_option("-p --profile")]
     profile_files = [f"{config_folder}/{profile}.config.toml" for profile in profiles[-1:]]
-    system_files = [*sorted(glob(pattern)) for pattern in table.managed_settings]
+    system_files = [path for pattern in table.managed_settings for path in sorted(glob(pattern))]
     return _read_first((*profile_files, *user_files, *system_files))
 
 

@@ -44,7 +44,7 @@ def _list_settings_files(table: AgentDefinition, environ: Mapping[str, str], fol
     """Return the paths of the agent's settings, the one that counts most first."""
     files = [f"{table.config_folder(environ)}/{name}" for name in table.settings]
     files += [f"{folder}/{name}" for name in table.project_settings]
-    files += [*sorted(glob(pattern)) for pattern in table.managed_settings]
+    files += [path for pattern in table.managed_settings for path in sorted(glob(pattern))]
     return files[::-1]
 
 
@@ -114,7 +114,7 @@ def _list_new_mcp_servers(environ: Mapping[str, str], folder: str, project_state
     if not isinstance(servers, dict) or any(list_values("enableAllProjectMcpServers")):
         return []
     answers = (*list_values("enabledMcpjsonServers"), *list_values("disabledMcpjsonServers"))
-    answered = [*names for names in answers if isinstance(names, list)]
+    answered = [name for names in answers if isinstance(names, list) for name in names]
     return [name for name in servers if name not in answered]
 
 

@@ -48,7 +48,7 @@ def _search_log(log: str, _version: tuple[int, int]) -> tuple[AsyncQuestion, ...
         if codex_items.is_message_to_user(item):
             questions[:0] = _parse_questions(item, "\n".join(texts), parse_timestamp(record.get("timestamp")))
         elif item.get("type") == "UserMessage":
-            replies = [*tags.parse_question_replies(text) for text in texts]
+            replies = [reply for text in texts for reply in tags.parse_question_replies(text)]
             answered |= {get_nested_text(reply, "questionItemId") for reply in replies}
             if not replies and _is_prompt(texts):
                 break

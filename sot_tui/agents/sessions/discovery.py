@@ -207,7 +207,7 @@ class SessionScanner:
         for unused_socket in self.servers.keys() - self._wanted_sockets:
             self.servers.pop(unused_socket).socket.close()
         if not self.error:
-            server_errors = (*server.errors.values() for server in self.servers.values())
+            server_errors = (error for server in self.servers.values() for error in server.errors.values())
             self.error = next(server_errors, "")
         self._missing_folders = {folder for folder in self.watched_folders if not os.path.isdir(folder)}
         self.watched_folders -= self._missing_folders

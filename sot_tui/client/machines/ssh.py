@@ -154,7 +154,7 @@ def build_ssh_command(
     if not may_prompt:
         options.append("BatchMode=yes")
     options += _build_connection_sharing_options(home, environ, machine)
-    words = [*("-o", option) for option in options]
+    words = [word for option in options for word in ("-o", option)]
     return ["ssh", "-t" if tty else "-T", "-k", *words, "--", machine.target, command]
 
 

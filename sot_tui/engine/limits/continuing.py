@@ -229,7 +229,9 @@ def copy_conversation_to_account(home: CommHome, row: Row, account: str, environ
     files = conversations.find_transcript_files(definition, source, conversation_id) if conversation_id else []
     if not files and conversations.can_resume_conversation(definition, source, conversation_id):
         raise PermissionError(errno.EACCES, f"{source} cannot be read")
-    related_folders = [*(os.path.splitext(file)[0], f"{source}/file-history/{conversation_id}") for file in files]
+    related_folders = [
+        related for file in files for related in (os.path.splitext(file)[0], f"{source}/file-history/{conversation_id}")
+    ]
     related_files = [
         f"{folder}/{name}" for related in related_folders for folder, _, names in os.walk(related) for name in names
     ]

@@ -84,7 +84,7 @@ class EarlierTasks:
             yield warnings.warn_of_damaged_records(self._records.damage)
         unknown_lines = []
         for new in new_tasks:
-            records = [*self._list_records(key) for key in new.keys]
+            records = [record for key in new.keys for record in self._list_records(key)]
             doubt = self._find_doubt(new, records[-1]) if records else None
             if doubt:
                 yield doubt

@@ -233,7 +233,7 @@ class PromptQueueStore:
 
     def read_text(self, prompt_id: str) -> str:
         """Return a prompt's text, which the user may have edited, or "" if it is not queued."""
-        prompts = (*queue.prompts for queue in self.queues.values())
+        prompts = (prompt for queue in self.queues.values() for prompt in queue.prompts)
         return next((prompt.text for prompt in prompts if prompt.id == prompt_id), "")
 
     async def withdraw(self, prompt_id: str) -> None:

@@ -82,7 +82,7 @@ def _summarize_setup_plan(plan: AgentSetupPlan, environ: Mapping[str, str]) -> t
 
     The summary is kept short: for four agents it fits in 50 columns by 20 lines.
     """
-    parts = {*change.parts for change in plan.changes}
+    parts = {part for change in plan.changes for part in change.parts}
     user_home = paths.home_folder(environ)
     folders = ", ".join(paths.abbreviate_home(change.target.folder, user_home) for change in plan.changes)
     file_changes = []

@@ -49,7 +49,7 @@ def _list_terminals_of_working_tasks(core: EngineCore) -> dict[str, str]:
 
 
 def _lower_priorities(core: EngineCore, rows: dict[str, str], busy_sessions: set[int]) -> set[int]:
-    builds = [*_list_family(worker) for worker in priority.list_lowered_children()]
+    builds = [pid for worker in priority.list_lowered_children() for pid in _list_family(worker)]
     spared: list[int] = []
     for row, program in rows.items():
         agent_pid = find_agent_pid(core, row)

@@ -143,7 +143,7 @@ class DroppedCommitFinder:
 
     def _list_tips_of_landed_tasks(self, unmerged: Mapping[str, _Commit], own: set[str]) -> set[str]:
         """Return the commits that the branch has merged or was rebased onto, if another task has landed with them."""
-        merged_in = {*facts.parents[1:] for facts in unmerged.values()}
+        merged_in = {parent for facts in unmerged.values() for parent in facts.parents[1:]}
         tips = set[str]()
         for tip in (merged_in | self._list_rebase_targets()) & (unmerged.keys() - own):
             options = ("--format=%(refname:lstrip=3)", f"--contains={tip}")
@@ -153,7 +153,7 @@ class DroppedCommitFinder:
         return tips
 
     def _list_rebase_targets(self) -> set[str]:
-        return {*_REBASE_TARGET.findall(entry.action) for entry in self._read_reflog()}
+        return {commit for entry in self._read_reflog() for commit in _REBASE_TARGET.findall(entry.action)}
 
     def _read_reflog(self) -> list[refs.ReflogEntry]:
         if self._reflog is None:

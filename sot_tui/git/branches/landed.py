@@ -432,7 +432,7 @@ def _find_commits_squashed_elsewhere(
 ) -> list[str]:
     """Return the commits that another tool has squashed or rebased into the target or one of its remote copies."""
     held_by_head = [_find_squashed_commits(reader, head, tip, unmerged, known_squashes) for head in heads]
-    held = [*commits for commits in held_by_head]
+    held = [commit for commits in held_by_head for commit in commits]
     if len(heads) == 1 or not held:
         return held
     # The target and its remote copy have diverged. A squash from before that may have been reverted in one of them,
@@ -659,7 +659,7 @@ def _read_merged_parents(reader: GitReader, commits: Sequence[str]) -> set[str]:
     """Return the tips that the merge commits among `commits` brought in. Unknown commits are ignored."""
     output = reader.read_output_text("rev-list", "--no-walk", "--ignore-missing", "--parents", *commits, "--")
     # Each line is `COMMIT FIRST_PARENT OTHER_PARENT…`.
-    return {*line.split()[2:] for line in output.split("\n")}
+    return {parent for line in output.split("\n") for parent in line.split()[2:]}
 
 
 def _read_paths_changed_between(reader: GitReader, old: str, new: str, paths: Collection[str] = ()) -> set[str]:

@@ -73,7 +73,7 @@ class Patch:
         ]
 
     def list_edits(self, names: frozenset[bytes]) -> list[PatchChange]:
-        return [*_parse_edits(section) for section in self.files.get(names, ())]
+        return [edit for section in self.files.get(names, ()) for edit in _parse_edits(section)]
 
 
 def _sort_lines(text: bytes) -> bytes:

@@ -56,8 +56,8 @@ def _weakens_settings(top: str, change: ChangedPath) -> bool:
     if not is_runner_setting(name) or _SUPPORTS_TESTS.fullmatch(name):
         return False
     edit = hunks.read_edit(top, change)
-    removed = [*edit.old[hunk.old_start : hunk.old_end] for hunk in edit.hunks]
-    added = [*edit.new[hunk.start : hunk.end] for hunk in edit.hunks]
+    removed = [line for hunk in edit.hunks for line in edit.old[hunk.old_start : hunk.old_end]]
+    added = [line for hunk in edit.hunks for line in edit.new[hunk.start : hunk.end]]
     if is_manifest(name):  # it holds much else, and its scripts count only if the check runs them
         removed = [line for line in removed if TEST_SETTING.search(line) and name != "package.json"]
         added = [line for line in added if TEST_SETTING.search(line)]

@@ -61,7 +61,7 @@ def list_git_options(folder: str) -> list[str]:
     """Return the options that keep git from running hooks in a marked worktree, where they may be the task's."""
     top = folder if os.path.isfile(f"{folder}/.git") else paths.split_worktree_path(folder)[0]
     settings = _NO_HOOKS if top and is_marked(top) else ()
-    return [*("-c", setting) for setting in settings]
+    return [word for setting in settings for word in ("-c", setting)]
 
 
 def record_terminal(row_id: str, *, is_sandboxed: bool) -> None:

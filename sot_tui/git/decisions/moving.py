@@ -109,7 +109,7 @@ class FollowerMove:
     def _list_borrowed_commits(self) -> list[str]:
         """Return the newest commits of the branch that are not its own work."""
         checkout = self._checkout
-        borrowed = [*commits for commits in self._finder.find_predecessors().values()]
+        borrowed = [commit for commits in self._finder.find_predecessors().values() for commit in commits]
         borrowed += [commit for commit in checkout.dropped if repos.is_known_ancestor(self._top, commit, checkout.head)]
         for base in dict.fromkeys((checkout.base, self._base, self._finder.final_target)):
             comparison = landed.compare_commit_with_target_branch(self._reader, base, checkout.head, checkout.branch)

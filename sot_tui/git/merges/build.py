@@ -127,7 +127,7 @@ class MergeCommitBuilder:
         if not self._hooks:
             return False
         versions = (plan.result.tree,) if plan.result.tree else (plan.commits.start, plan.source.head)
-        names = {*repos.list_changed_files(plan.checkout, plan.target_tip, tree) for tree in versions}
+        names = {name for tree in versions for name in repos.list_changed_files(plan.checkout, plan.target_tip, tree)}
         return bool(hook_runner.select_hook_files(plan, names))
 
     def _squash(self) -> None:

@@ -66,7 +66,7 @@ def compute_trial_merge(folder: str, onto: str, tip: str, earlier: Sequence[str]
 
 def commit_tree(folder: str, tree: str, *parents: str) -> str:
     """Create a throwaway commit of `tree`, for use in further trial merges."""
-    options = [*("-p", parent) for parent in parents]
+    options = [word for parent in parents for word in ("-p", parent)]
     args = ("commit-tree", "--no-gpg-sign", "-m", "Trial merge", *options, f"{tree}^{{tree}}")
     return runner.read_git(folder, *args, extra_env=runner.PLACEHOLDER_IDENTITY)
 

@@ -62,7 +62,7 @@ def list_options_without_hooks(*folders: str) -> list[str]:
         "submodule.recurse=false",
         *(f"hook.{name}.enabled=false" for name in names),
     )
-    return [*("-c", setting) for setting in settings]
+    return [word for setting in settings for word in ("-c", setting)]
 
 
 def _find_configured_hooks(checkout: str, config: Mapping[str, str], event: str) -> list[GitHook]:

@@ -419,7 +419,7 @@ class _Landing:
         context = self._context
         task = self._tasks[position]
         shown, options, commit_count = task.plan, task.options, task.commit_count
-        replaced = {*task.replaced for task in chain}
+        replaced = {commit for task in chain for commit in task.replaced}
         plan = steps.update_plan(context, shown, onto, replaced, repair=not self._is_rehearsal)
         if len(plan.commit_subjects) > commit_count:
             message = f"{plan.source.branch} would now bring commits that were not in the plan. Look again"

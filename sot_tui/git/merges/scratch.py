@@ -262,7 +262,7 @@ class ScratchWorktree:
                     # `git clone` looks for the git folder in `safe.directory`, where the user names the checkout.
                     if ask_for_git_folder(f"{checkout}/{path}") == os.path.realpath(clone):
                         settings.append(f"safe.directory={clone}")
-                    options = [*("-c", setting) for setting in settings]
+                    options = [word for setting in settings for word in ("-c", setting)]
                     update = ("submodule", "--quiet", "update", "--init", "--checkout", "--no-recommend-shallow")
                     self.run_git_without_hooks(*options, *update, "--", f":(literal){path}")
                     self.run_git_without_hooks("submodule", "--quiet", "sync", "--", f":(literal){path}")

@@ -200,7 +200,7 @@ def _parse_pull_requests_reply(data: Any, branch_by_field: dict[str, Any]) -> Gi
     """Parse the whole reply. `branch_by_field` maps each list in it to the branch that it was asked for."""
     repository = data["repository"]
     nodes = [node for key, node in repository.items() if key.startswith("number") and node]
-    nodes += [*_get_graphql_nodes(repository, key) for key in {"pullRequests", *branch_by_field}]
+    nodes += [node for key in {"pullRequests", *branch_by_field} for node in _get_graphql_nodes(repository, key)]
     parsed = {int(node["number"]): _parse_pull_request(node) for node in nodes}
     pulls = {number: pull for number, (pull, _) in parsed.items()}
     methods = [method for method, setting in _MERGE_METHODS.items() if repository.get(setting, True)]

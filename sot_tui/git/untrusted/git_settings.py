@@ -121,7 +121,7 @@ class CheckoutSettings:
     def locate(self, paths: Iterable[str]) -> set[str]:
         """Return those of the paths that are in the checkout, with every link on the way to them."""
         top = normalize_name(self.top).rstrip("/") + "/"
-        steps = (*_follow_links(os.path.join(self.top, os.path.expanduser(path))) for path in paths)
+        steps = (step for path in paths for step in _follow_links(os.path.join(self.top, os.path.expanduser(path))))
         folders = (normalize_name(step) + "/" for step in steps)
         return {folder.removeprefix(top).removesuffix("/") for folder in folders if folder.startswith(top)}
 

@@ -27,7 +27,7 @@ def read_file_diffs(project: str, old: str, new: str, runnable: Collection[str])
     del reader.environ["GIT_ALLOW_PROTOCOL"]  # a partial clone may have to fetch the older versions
     files = changes.diff_trees(reader, old, new)
     patches = diff.read_patches(reader, old, new, files)
-    sizes = trees.read_blob_sizes(project, (*file.blobs for file in files if file.added is None))
+    sizes = trees.read_blob_sizes(project, (blob for file in files if file.added is None for blob in file.blobs))
     modes = {change.name: change for change in inspection.list_changed_paths(project, old, new)}
     entries = []
     chars_left = _MAX_CHARS

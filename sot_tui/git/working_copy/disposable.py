@@ -144,7 +144,7 @@ def record_new_files(top: str) -> Iterator[None]:
     def scan() -> tuple[set[str], set[str]]:
         """Return git's untracked and ignored entries, and the files at or below them that are not disposable."""
         entries = {entry for entry in _read_status(top, "traditional") if entry.startswith(("?? ", "!! "))}
-        return entries, {*rules.iter_files_to_keep(entry[3:].rstrip("/")) for entry in entries}
+        return entries, {name for entry in entries for name in rules.iter_files_to_keep(entry[3:].rstrip("/"))}
 
     old_entries, old_files = scan()
     try:

@@ -119,7 +119,7 @@ class _Repository:
         filters = [key for key, _ in self._read_own_settings() if key.startswith("filter.")]
         if any("=" in key for key in filters):
             raise RefusedError("it has a filter that cannot be turned off")
-        options = [*("-c", f"{key}=") for key in filters]
+        options = [word for key in filters for word in ("-c", f"{key}=")]
         # The search reaches a submodule by itself. Git would run its filters.
         status = ("status", "--porcelain=v1", "-z", "--no-renames", "--untracked-files=all", "--ignore-submodules=all")
         if any(map(self._is_work, filter(None, self._run(*options, *status).split("\0")))):

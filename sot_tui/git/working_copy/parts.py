@@ -30,7 +30,7 @@ class ProjectPart(Record):
 
 def find_parts(root: ProjectFolder) -> list[ProjectPart]:
     """List the folders with a manifest, outermost first, except a workspace's members and inner ones without tests."""
-    markers = {*tool.markers for tool in TOOLCHAINS}
+    markers = {name for tool in TOOLCHAINS for name in tool.markers}
     manifests = (name for name in root.files if os.path.basename(name) in markers and not _NOT_PARTS.search(name))
     parts: list[ProjectPart] = []
     for path in sorted(set(map(os.path.dirname, manifests)), key=lambda path: (path.count("/"), path)):

@@ -209,7 +209,7 @@ def _suggest_pip(folder: ProjectFolder) -> SuggestedCommands:
     if os.path.exists(f"{folder.path}/uv.lock"):  # libraries often do not track it
         return _suggest_uv(folder)
     lists = sorted(filter(_REQUIREMENTS.fullmatch, folder.files))
-    wanted = [*("-r", name) for name in lists]
+    wanted = [word for name in lists for word in ("-r", name)]
     manifest = folder.read_table("pyproject.toml")
     tests = _choose_python_tests(folder)
     has_src = any(name.startswith("src/") for name in folder.files)

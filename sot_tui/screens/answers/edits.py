@@ -39,7 +39,7 @@ def shorten_edit(request: PendingAgentRequest, project: str) -> tuple[tuple[str,
     head = request.lines[: request.body_start]
     diff = request.lines[request.body_start :]
     files = _split_into_files(diff)
-    paths_in_diff = {*(old, new) for old, new, _ in files} - {_NO_FILE}
+    paths_in_diff = {path for old, new, _ in files for path in (old, new)} - {_NO_FILE}
     # The `file_path` field is left out below, which is safe only if the diff names the same files.
     if not (head and files) or paths_in_diff != set(request.paths):
         return head, diff

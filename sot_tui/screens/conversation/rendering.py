@@ -171,7 +171,9 @@ class EntryRenderer:
     def _render_plain_text(self, text: str, role: str = "", depth: int = 1) -> list[Strip]:
         width = self._width - len(INDENT) * (depth - 1)
         style = self._styles.get(role)
-        lines = (*show.wrap_text(paragraph, width) for paragraph in _sanitize_text(text.rstrip()).split("\n"))
+        lines = (
+            line for paragraph in _sanitize_text(text.rstrip()).split("\n") for line in show.wrap_text(paragraph, width)
+        )
         return [Strip([Segment(INDENT * depth + line, style)]) for line in lines]
 
 

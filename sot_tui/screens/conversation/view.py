@@ -230,7 +230,9 @@ class ConversationView(ScrollKeysMixin, Widget, can_focus=True):
 
     def _find_highlighted_spans(self, text: str, y: int) -> list[tuple[int, int, str]]:
         role = "current" if y == self.frame.match_line else "match"
-        matches = (*re.finditer(re.escape(word), text, re.IGNORECASE) for word in self.frame.search_terms)
+        matches = (
+            match for word in self.frame.search_terms for match in re.finditer(re.escape(word), text, re.IGNORECASE)
+        )
         spans = [(match.start(), match.end(), role) for match in matches]
         span = self.text_selection.get_span(y) if self.text_selection is not None else None
         if span:

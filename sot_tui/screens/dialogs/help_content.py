@@ -117,7 +117,7 @@ class HelpContent:
 
     def search(self, query: str) -> list[HelpEntry]:
         """Return the entries whose key is the query, and then those that have its words, the best first."""
-        entries = [*section.entries for section in self.build_all()]
+        entries = [entry for section in self.build_all() for entry in section.entries]
         entries += map(_describe_hint, findable.list_hints(self._context))
         by_key = [index for index, entry in enumerate(entries) if query.strip() in entry.label.split()[:1]]
         by_words = rank(query, [entry.searchable for entry in entries])

@@ -138,7 +138,7 @@ class FinishedWorkScreen(HistoryBrowser):
         for turn in turns:
             entries.append(TranscriptEntry(PROMPT, turn.conversation.text, turn.conversation.at))
             entries.append(TranscriptEntry(ANSWER, turn.answer, turn.ended))
-        files = item.files if item else sorted({*member.files for member in group.items})
+        files = item.files if item else sorted({path for member in group.items for path in member.files})
         if files:
             listed = "\n".join(["Changed", *map(show.sanitize, files)])
             entries.append(TranscriptEntry(NOTE, text_search.clip_around_match(listed, (), _FILES_CHARS, 0)))

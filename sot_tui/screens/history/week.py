@@ -47,7 +47,7 @@ class WeekItem(Record):
 
     @property
     def files(self) -> list[str]:
-        return sorted({*turn.files for turn in self.turns})
+        return sorted({name for turn in self.turns for name in turn.files})
 
     @property
     def searchable_text(self) -> str:

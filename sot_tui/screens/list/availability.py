@@ -318,7 +318,7 @@ class ActionAvailability:
                 return self._selection.find_next_waiting_agent(shown_only=True) != self._selection.selected_entry_key
             case "wall":
                 fleets = [machine.fleet for machine in machine_state.dashboard.machines.values()]
-                sessions = (*fleet.sessions.values() for fleet in fleets)
+                sessions = (session for fleet in fleets for session in fleet.sessions.values())
                 readable = sum(bool(session.transcript and not session.row) for session in sessions)
                 return sum(len(fleet.rows) for fleet in fleets) + readable > 1
             case "switch_view":

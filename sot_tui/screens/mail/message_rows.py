@@ -84,7 +84,7 @@ def _lay_out_context(text: str, cells: int) -> list[Row]:
     """Return the rows of what a message replies to."""
     margin = f"{_INDENT}> "
     lines = map(show.sanitize_long_line, text.splitlines())
-    parts = (*show.wrap_text(line, cells - len(margin)) for line in lines)
+    parts = (part for line in lines for part in show.wrap_text(line, cells - len(margin)))
     return [(StyledTextSpan(margin + part, "dim"),) for part in parts]
 
 

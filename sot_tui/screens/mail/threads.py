@@ -78,7 +78,7 @@ def combine_threads(lists: Mapping[MachineState, ThreadList]) -> list[ListedThre
                 summaries[summary.thread][machine] = summary
         for thread, by_machine in summaries.items():
             by_id[thread] += _list_in_folder(folder, thread, by_machine)
-    return [*_join_halves(namesakes, folders) for namesakes in by_id.values()]
+    return [entry for namesakes in by_id.values() for entry in _join_halves(namesakes, folders)]
 
 
 def combine_hits(hits: Mapping[MachineState, Sequence[InboxMessage]]) -> list[ListedThread]:

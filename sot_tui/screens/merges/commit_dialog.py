@@ -253,7 +253,7 @@ class CommitDialog(LandingDialog):
         error = obstacle or self._hint or self._error or self._describe_warning()
         frame.show_text(self._format_title(), self._busy_text or error, width, is_error=not self._busy_text)
         if self._output.lines:
-            rows = (*show.wrap_text(show.sanitize(line), width) for line in self._output.lines)
+            rows = (row for line in self._output.lines for row in show.wrap_text(show.sanitize(line), width))
             details = [show.make_sanitized_content(row, "$second") for row in rows]
         else:
             details = commit_text.render_facts(plan, self._list_agents(), width) if plan else []

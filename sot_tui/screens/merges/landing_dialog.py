@@ -164,7 +164,7 @@ class LandingDialog(YesNoDialog[bool]):
         self.app.push_screen(TargetBranchPicker(self.machine_state, list(branches)), replan_for_chosen_branch)
 
     def _list_targets(self) -> list[str]:
-        return [*preview.branches for preview in self._model.previews]
+        return [branch for preview in self._model.previews for branch in preview.branches]
 
     def action_up(self) -> None:
         self.focus_previous()

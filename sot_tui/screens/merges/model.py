@@ -241,7 +241,7 @@ class MergeDialogModel:
     @property
     def can_remove_a_worktree(self) -> bool:
         """Whether a clean-up would remove any worktree. Variants that commit first count only if that is chosen."""
-        variants = [*preview.descriptions for preview in self.previews]
+        variants = [variant for preview in self.previews for variant in preview.descriptions]
         if not self.commits_leftovers:
             variants = [variant for variant in variants if not variant.commits_leftovers]
         return any(variant.removes_worktree for variant in variants)

@@ -113,7 +113,9 @@ def open_merge_dialog(
     def continue_with_next_machine(was_queued: bool | None) -> None:
         if was_queued:
             dashboard.last_outcome = None  # it would hide the progress of the landing
-            open_merge_dialog(app, machine_state, [*group for group in others], [*started, *identities])
+            open_merge_dialog(
+                app, machine_state, [entry for group in others for entry in group], [*started, *identities]
+            )
 
     if len(entries) == 1 and not started and first[0].agent.task is None:
         _open_commit_or_merge(app, machine, first[0], continue_with_next_machine)

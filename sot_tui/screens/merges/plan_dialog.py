@@ -181,11 +181,11 @@ class MergeDialog(LandingDialog):
 
     def _list_targets(self) -> list[str]:
         """A server knows only the branches that it was sent, so those of the project here come first."""
-        here = [*sent.branches for sent in self._sent_projects.values()]
+        here = [branch for sent in self._sent_projects.values() for branch in sent.branches]
         return [*here, *super()._list_targets()]
 
     def _warn_of_deleted_target(self) -> str:
-        deleted = {*sent.deleted_branches for sent in self._sent_projects.values()}
+        deleted = {branch for sent in self._sent_projects.values() for branch in sent.deleted_branches}
         targets = (preview.shown.target for preview in self._model.previews if preview.shown)
         target = next((target for target in targets if target in deleted), None)
         if target is None:

@@ -38,7 +38,7 @@ def list_tasks_of_request(fleet: Fleet, selected: Iterable[AgentListEntry], now:
 def list_sent_below(fleet: Fleet, selected: Iterable[AgentListEntry]) -> tuple[str, ...]:
     """Return the ids of the tasks in a combined request that the selected ones build on. They join that request."""
     agents = [entry.agent for entry in selected]
-    below = (*list_tasks_below(fleet, agent) for agent in agents)
+    below = (task for agent in agents for task in list_tasks_below(fleet, agent))
     sent = (task.id for task in below if task.pull_request.part and task not in agents)
     return tuple(dict.fromkeys(sent))
 
@@ -66,6 +66,6 @@ def name_tasks(model: MergeDialogModel, fleet: Fleet, planned: Sequence[AgentLis
     """Give the model the agent list's names for the planned tasks, and for the tasks that they build on."""
     model.titled = {entry.agent.id for entry in planned if entry.label.title}
     model.names = {entry.agent.id: entry.title for entry in planned}
-    below = (*list_tasks_below(fleet, entry.agent) for entry in planned)
+    below = (task for entry in planned for task in list_tasks_below(fleet, entry.agent))
     branches = ((get_branch(fleet, task), get_title(task)) for task in below)
     model.other_titles = {branch.name: title for branch, title in branches if branch}

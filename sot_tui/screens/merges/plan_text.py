@@ -234,7 +234,7 @@ def _render_own_words(model: MergeDialogModel, width: int) -> list[Content]:
 def _render_subjects(model: MergeDialogModel, width: int) -> list[Content]:
     """Render what a landing writes into commits, also for the tasks that are expected to stay: those are tried too."""
     merges = model.planned_merges
-    subjects = [*_list_subjects(model, merge) for merge in merges]
+    subjects = [text for merge in merges for text in _list_subjects(model, merge)]
     if not subjects:
         return []
     file_count = sum(merge.preview.uncommitted_count for merge in merges if merge.description.commits_leftovers)

@@ -70,7 +70,7 @@ class ProposalDialog(PlanDialog):
 
     def _list_further_rows(self, width: int) -> list[PlanRow]:
         paragraphs = (show.sanitize_long_line(line.expandtabs(4)) for line in self._text.split("\n") if line.strip())
-        lines = (*show.wrap_text(paragraph, width - _SPARE_CELLS) for paragraph in paragraphs)
+        lines = (line for paragraph in paragraphs for line in show.wrap_text(paragraph, width - _SPARE_CELLS))
         self._quoted = [QuotedLine(number, line) for number, line in enumerate(lines)]
         return [f"{self._author} wrote:", *self._quoted]
 

@@ -320,7 +320,7 @@ def _cut_part(part: PagePart, width: int, max_rows: int) -> PagePart:
 def lay_out_page(parts: Iterable[PagePart], width: int) -> list[PageRow]:
     """Return the rows of a page. Each part ends with an empty row."""
     width = min(width, _MAX_PAGE_CELLS)
-    return [*_lay_out_part(part, width) for part in parts if part.text.strip()]
+    return [row for part in parts if part.text.strip() for row in _lay_out_part(part, width)]
 
 
 @lru_cache(128)

@@ -96,7 +96,7 @@ class CommentEditor:
         """
         comment = self._comments.by_id.get(key, ReviewComment())
         lines = map(show.sanitize_long_line, comment.text.split("\n"))
-        rows = [*show.wrap_text(line, width - 2) for line in lines]
+        rows = [row for line in lines for row in show.wrap_text(line, width - 2)]
         if key == self.editing_id:
             return [self._format_heading(comment), *[""] * min(len(rows), _MAX_EDITOR_ROWS)]
         heading = f"{self._format_heading(comment)} · {self._comments.get_delivery_status_label(comment)}"

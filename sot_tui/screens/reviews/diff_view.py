@@ -339,7 +339,7 @@ class DiffView(LineList):
     def wrap_code(self, width: int) -> None:
         """Wrap the code into screen rows for a width. Call `insert_comments_under_lines` afterwards."""
         # Line numbers only grow, so the last rows of each file have the widest.
-        last_rows = (*rows[-2:] for rows in self.rows.values())
+        last_rows = (row for rows in self.rows.values() for row in rows[-2:])
         highest_number = max((max(row.old, row.new) for row in last_rows), default=0)
         self._line_number_digits = len(str(highest_number))
         if width != self._layout_width:

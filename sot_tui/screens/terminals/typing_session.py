@@ -315,7 +315,7 @@ class TypingSession:
             (format_key_hint(key_label_for(name, context), label), f"screen.act('{name}')")
             for name, label in labels.items()
         ]
-        return answer_hints + [*(hint, GAP) for hint in hints]
+        return answer_hints + [part for hint in hints for part in (hint, GAP)]
 
     def build_key_hints(self, destination: str, context: KeyContext | None) -> list[tuple[Content, str]]:
         """Return the key line. `context` has the key for the previous terminal after leaving for `destination`."""
@@ -331,4 +331,4 @@ class TypingSession:
         else:
             program = classify_terminal_program(self.area.view.row if self.area else None)
             hints.append((Content.styled(f"every other key goes to the {program}", "$faint"), ""))
-        return [*(hint, GAP) for hint in hints]
+        return [part for hint in hints for part in (hint, GAP)]

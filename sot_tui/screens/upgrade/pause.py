@@ -32,6 +32,6 @@ def _get_needed_pause_secs(app: SotApp) -> float:
 
 def _has_running_job(app: SotApp) -> bool:
     screens = (screen for screen in app.screen_stack if isinstance(screen, BaseScreen))
-    awaiting_user = {*screen.workers_awaiting_user for screen in screens}
+    awaiting_user = {worker for screen in screens for worker in screen.workers_awaiting_user}
     has_worker = any(not worker.is_finished and worker not in awaiting_user for worker in app.workers)
     return has_worker or bool(app.dashboard.drafts.send_tasks or app.dashboard.decisions_being_sent)

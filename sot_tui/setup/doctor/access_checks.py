@@ -41,7 +41,9 @@ def prepend_permission_findings(
         "XDG_STATE_HOME": paths.daemon_state_folder(environ),
         "XDG_CONFIG_HOME": paths.config_folder(environ),
     }
-    owned_by_root = sorted({*_find_root_owned_paths(path) for path in (*folders.values(), *others)})
+    owned_by_root = sorted(
+        {root_owned for path in (*folders.values(), *others) for root_owned in _find_root_owned_paths(path)}
+    )
     if owned_by_root:
         more = f" (and {len(owned_by_root) - 1} more)" if len(owned_by_root) > 1 else ""
         fact = f"{owned_by_root[0]}{more} belongs to root, probably after a command that was run with sudo"

@@ -56,7 +56,9 @@ class HookInstallStatus(Record):
 
 def check_hooks_and_plugins_of_agents(subject: DoctorCheckInputs) -> list[DoctorFinding]:
     """Check each agent's hooks, and report how the dashboard can send answers and prompts to each installed agent."""
-    findings = [*_check_agent_installation(subject.home, definition) for definition in BUILT_IN.values()]
+    findings = [
+        finding for definition in BUILT_IN.values() for finding in _check_agent_installation(subject.home, definition)
+    ]
     findings += check_agent_files(subject.home.disk, os.environ)
     return findings + check_plugin_connections(subject.home, os.environ)
 
@@ -74,7 +76,7 @@ def _check_agent_installation(home: CommHome, definition: AgentDefinition) -> li
         for target, hooks in accounts
         if hooks.has_folder or definition in PROTOCOL_AGENTS
     ]
-    findings = [*group for group in per_account]
+    findings = [finding for group in per_account for finding in group]
     # The first account is the main one, and its first finding is about its hooks.
     if accounts:
         _, main_hooks = accounts[0]

@@ -48,7 +48,7 @@ def check_machines(subject: DoctorCheckInputs) -> list[DoctorFinding]:
         thread.start()
     for thread in threads:
         thread.join()
-    return [*findings[machine] for machine in added]
+    return [finding for machine in added for finding in findings[machine]]
 
 
 def _check_machine(home: CommHome, machine: RemoteMachine) -> list[DoctorFinding]:

@@ -57,7 +57,7 @@ def guess_nesting(shape: ListShape, tasks: list[Block]) -> NestingGuess:
     parents = [task for task in tasks if shape.list_steps(task)]
     if not parents or not shape.is_bare or any(_has_details(parent, shape.list_steps(parent)) for parent in parents):
         return NestingGuess(DETAILS)
-    steps = [*shape.list_steps(parent) for parent in parents]
+    steps = [step for parent in parents for step in shape.list_steps(parent)]
     first = next((step for step in steps if step.box is not Box.TICKED), steps[0])
     if parents[0].kind != ITEM:
         are_all_tasks = all(is_majority(map(begins_with_verb, shape.list_steps(parent))) for parent in parents)

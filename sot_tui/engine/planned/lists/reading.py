@@ -87,7 +87,7 @@ class ListReading:
         """The tasks that are left out because they were planned before. Their followers wait for the earlier task."""
         self._parents: dict[Block, Block | None] = {}
         """The open tasks, each with the one that it is nested in."""
-        outermost = [*self._select(block) for block in shape.parts]
+        outermost = [task for block in shape.parts for task in self._select(block)]
         nesting = order.guess_nesting(shape, outermost)
         guessed_run = order.guess_run(shape, outermost)
         if guessed_run == PHASES:
@@ -305,7 +305,7 @@ class ListReading:
         sentences = []
         if ticks := sum(map(self._count_ticks, self._omitted)):
             sentences.append(f"Left out: {ticks} done.")
-        context = {*self._list_context(task) for task in self._agents}
+        context = {block for task in self._agents for block in self._list_context(task)}
         names = dict.fromkeys(map(_name_context, sorted(context, key=lambda block: block.line)))
         if names:
             sentences.append(f"Passed on as context: {sanitize_line(', '.join(names), 200)}.")

@@ -276,7 +276,7 @@ class ListShape:
 
     def list_context(self, sections: list[Block], excluded: Collection[Block]) -> list[Block]:
         """Return the text and notes in these sections, and at the end of the file."""
-        blocks = [*section.children for section in sections]
+        blocks = [block for section in sections for block in section.children]
         if self.tasks and not any(map(is_phase, self.tasks[-1].ancestors)):
             last = self.tasks[-1]
             blocks += [block for outer in last.ancestors for block in outer.children if block.line > last.line]

@@ -37,7 +37,7 @@ def announce_landing(environ: Mapping[str, str], work_folders: Iterable[str]) ->
 
 def read_landing_folders(environ: Mapping[str, str]) -> tuple[str, ...]:
     """Return the work folders of all running commands. Raises OSError."""
-    return tuple(sorted({*_read_if_locked(path) for path in _list_files(environ)}))
+    return tuple(sorted({folder for path in _list_files(environ) for folder in _read_if_locked(path)}))
 
 
 def _get_folder(environ: Mapping[str, str]) -> str:
