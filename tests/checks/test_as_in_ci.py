@@ -4,6 +4,7 @@ import os
 from pathlib import Path
 
 import pytest
+from msgspec.structs import astuple
 
 from sot_tui.base import paths
 from sot_tui.fleet.checks.wording import check_as_json, describe_check_in_full
@@ -51,7 +52,7 @@ def test_merge_with_a_hung_check_ends_at_the_time_limit(project, shop):
 def test_failure_that_does_not_repeat_passes_and_is_still_shown(project, shop, tmp_path):
     shop.use(check=f"! mkdir {tmp_path}/once 2>/dev/null || {{ echo FAILED test_race; exit 1; }}")
     shop.add("a", {"x": "x\n"})
-    check, details = shop.check("a")
+    check, details = astuple(shop.check("a"))
     assert describe_check_in_full(check) == "passed · second run: Its first run failed: FAILED test_race"
     assert (check_as_json(check, None)["first_failure"], details.output) == ("FAILED test_race", ("FAILED test_race",))
     project.commit("newer")

@@ -89,8 +89,8 @@ def test_conflict_is_no_failure_and_hides_none(project, shop):
     shop.add("a", {"same": "a\n"})
     shop.add("b", {"same": "b\n", "broken": "test_tax\n"})
     project.save(project.work, {"same": "main\n"})
-    (passed, details) = shop.check("a")
-    (failed, both) = shop.check("b")
+    (passed, details) = astuple(shop.check("a"))
+    (failed, both) = astuple(shop.check("b"))
     assert (passed.state, passed.conflicts, "checked alone" in details.message) == (CheckState.PASSED, ("same",), True)
     assert (failed.state, failed.summary, failed.conflicts) == (CheckState.FAILED, "FAILED test_tax", ("same",))
     assert ("git merge main" in both.fix_prompt, "> FAILED test_tax" in both.fix_prompt) == (True, True)
@@ -147,7 +147,7 @@ def test_changed_tests_after_a_failure_are_neither_its_own_nor_those_that_the_ba
     (tree / "broken").unlink()
     (tree / "tests/own.py").unlink()
 
-    check, details = shop.check("a", failed)
+    check, details = astuple(shop.check("a", failed))
 
     assert check.changed_tests == ("conftest.py", "tests/old.py")
     project.commit("newer")
@@ -183,7 +183,7 @@ def test_output_belongs_to_the_command_shown_when_there_is_a_setup(project, shop
     shop.add("a", {"broken": "test_tax\n"})
     setup = "echo ERROR in a mirror" + "; test ! -e broken" * setup_fails
     question.save_answer(str(project.work), ProjectRecipe(setup=setup, check=shop.command), check_turns=True)
-    check, details = shop.check("a")
+    check, details = astuple(shop.check("a"))
     if setup_fails:
         assert (details.command, details.output) == (setup, ("ERROR in a mirror",))
     else:

@@ -3,6 +3,7 @@
 import os
 import subprocess
 
+import msgspec
 import pytest
 
 from sot_tui.base import about
@@ -45,6 +46,8 @@ def test_old_environment_is_kept_after_a_failed_install_and_replaced_by_a_good_o
 
     atlas.set_login(PIP_NO_DEPS="1")
     assert install(atlas) == str(link)
+    (libraries,) = atlas.home.glob(".local/share/sot-tui/lib/*/site-packages")
+    (libraries / "msgspec").symlink_to(msgspec.__path__[0])  # the one dependency that every command needs
     assert about.get_package_version() in subprocess.check_output([link, "--version"], text=True)
     assert os.listdir(atlas.home / ".local/share") == ["sot-tui"]
 

@@ -4,6 +4,7 @@ import os
 from pathlib import Path
 
 import pytest
+from msgspec.structs import astuple
 
 from sot_tui.base import json_values, paths
 from sot_tui.base.errors import RefusedError, UnreadableError
@@ -84,7 +85,7 @@ def test_diff_since_the_last_look_lists_a_conflicted_file_that_has_no_markers(re
     git(tree, "merge", "main", check=False)
     git(tree, "read-tree", "--reset", "-u", keep)
     git(tree, "commit", "-m", "Merge")
-    ((path, found_status, note),) = [file[:3] for file in review_folder(tree).files]
+    ((path, found_status, note),) = [astuple(file)[:3] for file in review_folder(tree).files]
     assert (path, found_status, note.endswith("had a conflict")) == ("cart.py", status, True)
 
 

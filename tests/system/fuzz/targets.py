@@ -247,7 +247,7 @@ def check_terminal(data: bytes) -> None:
         slowly.feed(bytes([byte]), now=0.0)
     screen = at_once.snapshot(now=9.0)
     check_screen(screen)
-    assert slowly.snapshot(now=9.0)._replace(revision=0) == screen.replace(revision=0)
+    assert slowly.snapshot(now=9.0)._replace(revision=0) == screen._replace(revision=0)
     replies = at_once.take_replies()
     assert len(replies) <= 4096
     assert slowly.take_replies() == replies

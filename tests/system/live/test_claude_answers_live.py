@@ -352,7 +352,7 @@ def test_background_subagents_and_teammates_are_one_need_each_until_settled(star
         return until(fits, lambda: f"{commands}\n{claude.needs()}\n{claude.terminal.text()}")
 
     jobs = [delegate(claude), delegate(claude)]
-    claude.start(jobs[0][0].replace(parallel_call=jobs[1][0]))
+    claude.start(jobs[0][0]._replace(parallel_call=jobs[1][0]))
     claude.terminal.wait_for_text("from the general-purpose agent")
     listed(jobs[0][1], jobs[1][1])
     (_, _, first_has_run), (_, second, second_has_run) = sorted(

@@ -98,7 +98,7 @@ def test_message_and_end_of_claudes_helper_keep_the_question(session, monkeypatc
     monkeypatch.setenv("CLAUDE_CODE_EXPERIMENTAL_AGENT_TEAMS", "1")
     row = session("claude", "row")
     send = ToolCall("SendMessage", {"to": lead, "message": MESSAGE, "summary": "moved"})
-    row.api.calls["report later"] = row.api.calls["wait for go"].replace(parallel_call=send)
+    row.api.calls["report later"] = row.api.calls["wait for go"]._replace(parallel_call=send)
     row.api.calls["tidy the schema"] = ToolCall("Agent", {"description": "Read", "prompt": "report later", **helper})
     ask_user(row, last_notice)
     row.api.replies = {last_notice: NOTED}

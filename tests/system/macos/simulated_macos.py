@@ -264,7 +264,7 @@ def _restrict_psutil(psutil, adopters):
 
     def uids(self):
         ids = real["uids"](self)
-        return ids.replace(effective=os.geteuid() + 1) if self.pid == LAUNCHD or self.pid in adopters else ids
+        return ids._replace(effective=os.geteuid() + 1) if self.pid == LAUNCHD or self.pid in adopters else ids
 
     def ppid(self):
         parent = real["ppid"](self)

@@ -117,4 +117,4 @@ def test_recordings_end_the_same_when_read_one_byte_at_a_time() -> None:
         whole.feed(output, now=0.0)
         for byte in output:
             cut.feed(bytes([byte]), now=0.0)
-        assert cut.snapshot(now=9.0)._replace(revision=0) == whole.snapshot(now=9.0).replace(revision=0)
+        assert cut.snapshot(now=9.0)._replace(revision=0) == whole.snapshot(now=9.0)._replace(revision=0)

@@ -38,7 +38,7 @@ def seen(terminal, now):
         terminal.list_history_row_wrap_widths(0, 99),
     )
     return (
-        terminal.snapshot(now).replace(revision=0),
+        terminal.snapshot(now)._replace(revision=0),
         history,
         terminal.take_replies(),
         terminal.take_title_and_status_reports(),

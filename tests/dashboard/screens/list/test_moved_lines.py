@@ -1,6 +1,7 @@
 """A click clears only what the person aimed at: lines that moved under the pointer by themselves are not hit."""
 
 import pytest
+from msgspec.structs import astuple
 from textual.pilot import Pilot
 
 from sot_tui.engine.client import MarkTurnSeen
@@ -20,7 +21,7 @@ from tests.support.screens.real_engine import find_visible_row
 DONE = {
     name: entry(at=100 + at, state="done", done=True, summary="ready") for at, name in enumerate(("B-box", "A-box"))
 }
-WEDGED = RegistryLockState(*DEAD_HOLDER_LOCK)
+WEDGED = RegistryLockState(*astuple(DEAD_HOLDER_LOCK))
 
 
 async def lay_out(pilot: Pilot[None], client: FakeClient, **changes: object) -> None:

@@ -3,6 +3,7 @@
 from itertools import product
 
 import pytest
+from msgspec.structs import astuple
 
 from sot_tui.engine.client import AnswerDialog
 from sot_tui.git.status import GitStatus
@@ -79,7 +80,7 @@ def test_next_reaches_every_agent_that_needs_the_user_in_any_list_order():
         step = NextAgentChoice(start)
         reached = set()
         for _ in range(2 * len(agents)):
-            step = choose_next_agent(agents, *step)
+            step = choose_next_agent(agents, *astuple(step))
             reached.add(step.key)
         assert reached == ({agent.key for agent in agents if agent.needs_user} or {""}), (kinds, start)
 

@@ -188,7 +188,7 @@ def test_screen_is_the_same_wherever_the_reads_are_split(program: str) -> None:
         terminal.feed(bytes([byte]), now=0.0)
         terminal.snapshot(now=0.0)
     whole = shown(program)
-    assert terminal.snapshot(now=0.0)._replace(revision=0) == whole.replace(revision=0)
+    assert terminal.snapshot(now=0.0)._replace(revision=0) == whole._replace(revision=0)
 
 
 LOOKS = {
