@@ -59,6 +59,9 @@ class LocalGitea:
         try:
             with self._opener.open(request) as reply:
                 return json.loads(reply.read() or "true")
+        except urllib.error.HTTPError as refusal:
+            refusal.close()
+            return None
         except urllib.error.URLError, ConnectionError:
             return None
 

@@ -171,7 +171,7 @@ def test_demo_opens_the_dashboard_in_a_terminal_and_closing_it_ends_everything(c
         select("mobile")
         see("Answer in your own words")
         terminal.until(lambda: not terminal.has_text("Answer in your own words") or terminal.press("2"), "an answer")
-        see("└ next")
+        see("Got it: next")
         # One is idle, one works until a prompt is queued, and Codex is prompted through its server.
         for name, mark in (("website", ">"), ("parser", ">"), ("shop-box", "›")):
             select(name)
