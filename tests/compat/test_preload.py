@@ -145,3 +145,12 @@ def test_startup_folder_of_release_0_8_still_redirects_imports(tmp_path):
     environ = {"PYTHONPATH": f"{startup_folder}:{other}", "SOT_CHECKOUTS": f"{own}\n{other}"}
     command = [sys.executable, "-B", "-P", "-c", "import project"]
     assert subprocess.check_output(command, env=environ, cwd=own, text=True) == "own\n"
+
+
+def test_engine_of_release_0_8_can_still_start_an_alias_and_a_set_up(tmp_path):
+    python = [sys.executable, "-E", "-P", "-m"]
+    environ = os.environ | {"SHELL": shutil.which("bash")}
+    alias = [*python, "sot_tui.work.shell.running", "echo", "started"]
+    assert "started" in subprocess.check_output(alias, env=environ, cwd=tmp_path, text=True)
+    subprocess.run(["git", "init", "--quiet", tmp_path], check=True)
+    subprocess.run([*python, "sot_tui.work.working_copy.setup_command", tmp_path], cwd=tmp_path, check=True)
